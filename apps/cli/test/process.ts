@@ -88,8 +88,12 @@ export class Server {
     return new Server(endpoint, child, directory);
   }
 
-  static async start(): Promise<Server> {
-    const { child, directory } = spawnNode(["--grpc-addr", "127.0.0.1:0", "--sync", "never"]);
+  /** @param binary another titan-node than this checkout's */
+  static async start(binary?: string): Promise<Server> {
+    const { child, directory } = spawnNode(
+      ["--grpc-addr", "127.0.0.1:0", "--sync", "never"],
+      binary,
+    );
     const endpoint = await new Promise<string>((resolve, reject) => {
       child.once("exit", (code) => reject(new Error(`titan-node ended with ${String(code)}`)));
       child.on("message", (message: { type: string; address: string }) => {
@@ -130,9 +134,15 @@ export class Server {
   }
 }
 
-function spawnNode(args: readonly string[]): { child: ChildProcess; directory: string } {
+function ownNode(): string {
   const manifest = createRequire(import.meta.url).resolve("@titan/node/package.json");
-  const binary = join(dirname(manifest), "bin", "titan-node.js");
+  return join(dirname(manifest), "bin", "titan-node.js");
+}
+
+function spawnNode(
+  args: readonly string[],
+  binary = ownNode(),
+): { child: ChildProcess; directory: string } {
   const directory = mkdtempSync(join(tmpdir(), "titan-cli-server-"));
   const child = spawn(process.execPath, [binary, "--data-dir", directory, ...args], {
     env: environment(),

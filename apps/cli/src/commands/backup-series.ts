@@ -24,8 +24,6 @@ const DEPENDENT = /^needed-by-[\da-f]{32}$/;
 
 export interface SeriesSteps {
   create(path: string): Promise<unknown>;
-  /** Returns true if no old backup may be removed after this run. */
-  keepsAll?(): boolean;
   /** Verifies a backup with the current key. */
   inspect(path: string): Promise<BackupContents>;
   warn(text: string): Promise<void>;
@@ -69,7 +67,7 @@ export async function addToSeries(
     if (!manifest.foreign?.includes(found.id)) others.push({ path: other, manifest: found });
     else await steps.warn(uncounted(other, "it may be from another copy of this cluster"));
   }
-  const removed = steps.keepsAll?.() ? [] : await findObsolete(newest, others, keep, steps);
+  const removed = manifest.duringRestore ? [] : await findObsolete(newest, others, keep, steps);
   for (const old of removed) await place.remove(old);
   return { manifest, path, removed };
 }

@@ -168,7 +168,7 @@ export function describe(manifest: BackupManifest): string {
     lines.push(`quorum     ${quorum.join(", ")}: read key by key, not as a snapshot`);
   if (stale) lines.push("STALE      read without a majority: acknowledged writes may be missing");
   else if (manifest.ordered === false)
-    lines.push("UNORDERED  may hold a write but not an earlier one (full disks or older nodes)");
+    lines.push("UNORDERED  may hold a write but not an earlier one (the disks were full)");
   if (manifest.rescue !== undefined) lines.push(...verdictLines(manifest.rescue));
   if (manifest.incomplete !== undefined) {
     lines.push(`INCOMPLETE ${manifest.incomplete.join(", ")}: acknowledged writes may be missing`);

@@ -53,8 +53,7 @@ export function registerBackup(program: CliCommand): void {
   addFollowOptions(command);
   command.plan(([first = "", ...rest]: string[]) => {
     const flags = command.optsWithGlobals<BackupFlags>();
-    // These words are actions only if more arguments follow. Alone they name a directory, as in
-    // earlier releases.
+    // These words are actions only if more arguments follow. Alone they name a directory.
     const isAction = ["in-doubt", "list", "forget"].includes(first) && rest.length > 0;
     if (isAction || first === "verify") return planAction(command, first, rest);
     if (rest.length > 0) throw new UsageError("name one destination");
@@ -117,7 +116,7 @@ async function createBackup(
   context: CommandContext,
   path: string,
   flags: BackupFlags,
-  more: Pick<BackupOptions, "series" | "onWarning"> = {},
+  more: Pick<BackupOptions, "series"> = {},
 ): Promise<BackupManifest> {
   const { client, ports, print } = context;
   const isStream = path === "-";
@@ -176,14 +175,8 @@ async function runSeries(
       `${directory} is a continuous backup: add --follow, or use another directory`,
     );
   }
-  let isHalfRestored = false;
-  const onWarning = (message: string): Promise<void> => {
-    isHalfRestored ||= message.startsWith("a restore into this cluster is unfinished");
-    return context.print.warn(message);
-  };
   const { manifest, path, removed } = await addToSeries(directory, keep, {
-    create: (to) => createBackup(context, to, flags, { series: absolute(directory), onWarning }),
-    keepsAll: () => isHalfRestored,
+    create: (to) => createBackup(context, to, flags, { series: absolute(directory) }),
     inspect: (one) => inspectBackup(one, options),
     warn: (text) => context.print.warn(text),
     nowMs: context.ports.clock.wallMs(),

@@ -1,8 +1,8 @@
 /** `restore`. It loads the SDK's backup code only when it runs. */
 
-import type { RestoreChange, RestoreResult } from "@titan/client/backup";
-import { reasonOf } from "@titan/platform";
+import type { BackupError, RestoreChange, RestoreResult } from "@titan/client/backup";
 import { StoppedMidway, UsageError } from "../errors.js";
+import { isClientError } from "../failure.js";
 import { formatCount, keyCount } from "../output/format.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { parseMoment } from "../parse/moment.js";
@@ -48,7 +48,7 @@ export function registerRestore(program: CliCommand): void {
     .option("--only-missing", "put back the keys that are missing, and keep all others")
     .option("--into <keyspace>", "restore one keyspace under this name, beside the current data")
     .option("--replace", "make the keyspace or prefix as it was: overwrite and delete keys")
-    .option("--force", "replace despite an empty, incomplete or old backup, or possible locks")
+    .option("--force", "replace despite an empty, incomplete or old backup")
     .option("--dry-run", "check and report what would change, and write nothing")
     .option("--encryption-key-file <path>", "the secret that the backup is encrypted with")
     .option("--no-access", "omit users, roles and the access mode, even if keys become public")
@@ -123,10 +123,13 @@ async function runRestore(context: CommandContext, paths: string[], flags: Resto
   const result = await withProgress(context, (onProgress) =>
     restore(context.client, sources, { ...options, onProgress }),
   ).catch((error: unknown) => {
-    const hasBegun = (error as { outcome?: string }).outcome === "unknown";
+    const { outcome, reason } = error as Partial<BackupError>;
+    const hasBegun = outcome === "unknown";
     if (dryRun || (!hasBegun && !context.call.signal.aborted)) throw error;
     const at = restoredAt === undefined ? "" : ` --at ${restoredAt}`;
-    const isTakenOver = /has taken over/.test(reasonOf(error));
+    const isTakenOver = isClientError(error)
+      ? error.metadata["restore"] === "superseded"
+      : reason === "RESTORE_SUPERSEDED";
     const when = isTakenOver
       ? " once the other restore has ended, unless that replaces this one"
       : "";
@@ -134,9 +137,10 @@ async function runRestore(context: CommandContext, paths: string[], flags: Resto
       text: "the restore is unfinished",
       counts: { unknown: 1 },
       outcome: "unknown",
-      advice: /retention removed/.test(reasonOf(error))
-        ? "Drop its titan-restore-… keyspace, if any, and restore a moment that the backup still has: into an empty cluster, or with --only-missing or --replace."
-        : `To continue, repeat the command with --resume${at}${when}.`,
+      advice:
+        reason === "MOMENT_REMOVED"
+          ? "Drop its titan-restore-… keyspace, if any, and restore a moment that the backup still has: into an empty cluster, or with --only-missing or --replace."
+          : `To continue, repeat the command with --resume${at}${when}.`,
     });
   });
   await print.done(summarize(result, samples).join("\n  "), result);

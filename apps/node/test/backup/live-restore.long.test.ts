@@ -208,12 +208,7 @@ test("a restore in replace mode preserves held locks and expiry times, and watch
   const watch = view.watch({ key: "forever" });
   expect((await watch.next()).value).toMatchObject({ type: "progress" });
   const options = { existing: "replace", keyspaces: ["held"] } as const;
-  await expect(restore(client, join(directory, "held"), options)).rejects.toThrow(
-    /look like locks.*1, such as "session" in held.*--force/,
-  );
-  const forced = { ...options, force: true };
-  const { changes, warnings } = await restore(client, join(directory, "held"), forced);
-  expect(warnings).toContainEqual(expect.stringContaining("look like locks"));
+  const { changes } = await restore(client, join(directory, "held"), options);
   expect(changes).toEqual({ ...NONE, created: 1, overwritten: 1, locks: 1 });
   for await (const event of watch) {
     if (event.type === "progress") continue;
@@ -373,35 +368,28 @@ test.each(KINDS)(
       restore(client, `${path}-later`, { keyspaces, existing: "replace" }),
     );
     await expect(restore(client, path, { onProgress })).rejects.toThrow("has taken over");
-    const refusal = await restore(client, path, { resume: true }).then(() => "resumed", String);
+    const error = await restore(client, path, { resume: true }).catch((cause: unknown) => cause);
+    expect(error).toMatchObject({ code: "BACKUP_MISMATCH", reason: "RESTORE_SUPERSEDED" });
+    const refusal = String(error);
     expect(refusal).toContain("cannot be resumed");
     await client.admin.dropKeyspace(/titan-restore-\w+/.exec(refusal)![0]);
     expect(await contents(keyspace)).toEqual({ 0: "later" });
   },
 );
 
-test("a short-lived key that looks like a lock is refused or restored, and never skipped", async () => {
-  const { view, path } = await damaged("brief");
-  await view.put("token", "a".repeat(32), { ttlMs: 60_000 });
-  await backup(client, `${path}-2`, { keyspaces: ["brief"] });
-  await view.delete("token");
-  const run = (more: RestoreOptions) =>
-    restore(client, `${path}-2`, { keyspaces: ["brief"], ...more });
-  expect((await run({ existing: "keep" })).changes).toMatchObject({ created: 1 });
-  await view.delete("token");
-  await expect(run({ existing: "replace" })).rejects.toThrow("--force");
-  await run({ existing: "replace", force: true });
-  expect(await view.get("token")).toBe("a".repeat(32));
-});
-
-test("a restore in replace mode keeps a key that looks like a legacy lock only if it is being renewed", async () => {
-  const { view, run } = await damaged("lookalikes");
-  const value = "a".repeat(32);
-  await view.put("o/token", value, { ttlMs: 1_500 });
-  await view.put("o/lock", value, { ttlMs: 1_500 });
-  const onProgress = midway(() => view.put("o/lock", value, { ttlMs: HOUR_MS }));
-  await run({ existing: "replace", onProgress });
-  expect(await contents("lookalikes")).toEqual({ ...REPLACED, "o/lock": value });
+test("a token with a time to live is restored and deleted like any other key", async () => {
+  const { view, path } = await damaged("tokens");
+  const token = "a".repeat(32);
+  await view.put("saved", token, { ttlMs: 60_000 });
+  await backup(client, `${path}-2`, { keyspaces: ["tokens"] });
+  await view.delete("saved");
+  await view.put("later", token, { ttlMs: 60_000 });
+  const options = { keyspaces: ["tokens"], existing: "replace" } as const;
+  expect(await restore(client, `${path}-2`, options)).toMatchObject({
+    changes: { created: 1, deleted: 1, locks: 0 },
+    warnings: [],
+  });
+  expect(await view.getMany(["saved", "later"])).toEqual([token, undefined]);
 });
 
 test("every kind of restore names the grants that its keyspace lacks", async () => {

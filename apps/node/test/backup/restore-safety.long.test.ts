@@ -2,11 +2,9 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TitanClient } from "@titan/client";
 import { type BackupProgress, backup, restore } from "@titan/client/backup";
-import { ProcessCluster, TestAuthority } from "@titan/testkit";
+import { TestAuthority } from "@titan/testkit";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { TestCluster } from "../../src/testing/test-cluster.js";
-import { importSdk, installRelease } from "../releases/install-release.mjs";
-import { testWith } from "../releases/release-test.js";
 import { TlsRig } from "../tls/rig.js";
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 });
@@ -229,64 +227,3 @@ test("a restore warns of lost encryption and TLS, and its lockout check ignores 
   await restore(client, at("b"), { access: false, onWarning });
   expect(warnings.join()).toMatch(/this backup is not.*had encryption at rest.*had mandatory TLS/);
 });
-
-testWith("2b353c36")(
-  "backups of release 2b353c36 restore whole, and that release takes today's",
-  async () => {
-    const { directory } = rig;
-    const release = installRelease("2b353c36", directory);
-    const old = await importSdk("2b353c36");
-    const cluster = await ProcessCluster.start({
-      script: release.server,
-      directory,
-      nodes: 1,
-      args: ["--shards", "2"],
-    });
-    try {
-      await cluster.listening();
-      const endpoints = cluster.nodes.map(({ address }) => address);
-      const token = await enableAccess(rig.client({ endpoints }));
-      await using source = new old.TitanClient({ endpoints, token, timeoutMs: 60_000 });
-      await source.admin.createKeyspace("shop", { defaultTtlMs: 3_600_000 });
-      await source.keyspace("shop").put("order", "1");
-      await source.quotas.set("shop", { maxKeys: 7 });
-      await source.access.grantRole("reader", [{ permission: "read", keyspace: "shop" }]);
-      await source.access.createUser("ada", { roles: ["reader"] });
-      for (const [name, encryptionKey] of [
-        ["plain"],
-        ["sealed", "a secret of enough length"],
-      ] as const) {
-        const base = await old.backup(source, at(name), { encryptionKey });
-        await source.put("k", name);
-        await old.backup(source, at(`${name}+`), { encryptionKey, base });
-        const target = (await start()).as(token);
-        expect(await restore(target, [at(name), at(`${name}+`)], { encryptionKey })).toMatchObject({
-          keys: 2,
-        });
-        expect([await target.get("k"), await target.keyspace("shop").get("order")]).toEqual([
-          name,
-          "1",
-        ]);
-        expect(await target.access.list()).toEqual(await source.access.list());
-        expect(await target.admin.listKeyspaces()).toEqual(await source.admin.listKeyspaces());
-        expect(await target.quotas.list()).toContainEqual(
-          expect.objectContaining({ keyspace: "shop", maxKeys: 7 }),
-        );
-        expect(await fencingToken(target)).toBeGreaterThan(await fencingToken(source));
-      }
-      const { client } = await start();
-      expect((await restore(client, at("plain"))).warnings?.join()).toContain("anybody can read");
-
-      await client.putMany(["x", "y"].map((key) => ({ key, value: key })));
-      await backup(client, at("today"));
-      await old.restore(source, at("today"), { prefix: "x" });
-      const { warnings } = await restore(rig.client({ endpoints, token }), at("today"), {
-        prefix: "y",
-      });
-      expect(warnings?.join()).toContain("fencing tokens may be lower");
-      expect(await source.getMany(["x", "y"])).toEqual(["x", "y"]);
-    } finally {
-      await cluster.close();
-    }
-  },
-);

@@ -144,7 +144,7 @@ export class FeedStore {
 
   /** Creates the feed's header, unless another process has already done so. */
   static async create(storage: BackupStorage, secret: Secret, identity: FeedIdentity) {
-    const frames = (await Frames.create(secret)).withVersion(FORMAT_VERSION.feed);
+    const frames = await Frames.create(secret, FORMAT_VERSION.feed);
     await storage.create(FEED_FILE, await new FeedStore(storage, frames, identity).header());
   }
 

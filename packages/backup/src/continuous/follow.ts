@@ -32,7 +32,7 @@ const TIMING = {
 };
 const { resume: _, ...SHARED_OPTIONS } = TRANSFER_OPTIONS;
 const OPTIONS = { ...SHARED_OPTIONS, ...TIMING, keep: true, spool: true, spoolBytes: true };
-/** Each cut briefly blocks the cluster's writes, and older clusters allow only ten per second. */
+/** Each cut briefly blocks the cluster's writes. */
 const MIN_INTERVAL_MS = 100;
 /** How long the last cut may take after the signal. Kubernetes kills a pod after 30 s. */
 const STOP_MS = 25_000;

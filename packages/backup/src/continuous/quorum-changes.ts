@@ -93,7 +93,7 @@ export async function copyQuorumChanges(
     if (state.behindSinceMs !== undefined) problem = "there is a backlog of changed keys";
   } catch (error) {
     if (!isClientError(error)) throw error;
-    if (error.code !== "CLIENT_UNIMPLEMENTED" || state !== undefined) problem = reasonOf(error);
+    problem = reasonOf(error);
   }
   const isSame = isDeepStrictEqual({ ...state, readMs: 0 }, { ...before, readMs: 0 });
   return { state, needsCut: hasPages || !isSame, problem };

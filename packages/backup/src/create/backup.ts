@@ -142,9 +142,9 @@ async function run(job: Job, mayResume: (error: unknown) => boolean): Promise<Ba
       const startedAt = new Date(calls.wallMs()).toISOString();
       const all = await pins.takeAll();
       const keyspaces = selectKeyspaces(all, selection, "cluster");
-      await warnOfRestore(job, all);
       const level = base === undefined ? 0 : base.level + 1;
       plan = { id: backupId, ...wanted, level, startedAt, keyspaces, ...(series && { series }) };
+      plan = { ...plan, ...(await checkRestore(job, all)) };
       if (!stale) plan = { ...plan, ...(await checkOrigin(calls, pins.all, job)) };
       const rescue = stale ? await checkPins(calls, plan, pins.all) : undefined;
       pins.prefer(rescue?.pins ?? []);
@@ -257,12 +257,16 @@ async function copyPin(copy: Copy, pin: ShardPin): Promise<string | undefined> {
   return undefined;
 }
 
-async function warnOfRestore({ options }: Job, all: BackupPlan["keyspaces"]): Promise<void> {
+async function checkRestore(
+  { options }: Job,
+  all: BackupPlan["keyspaces"],
+): Promise<Pick<BackupPlan, "duringRestore">> {
   const progress = all.find(({ name }) => PROGRESS_KEYSPACE.test(name))?.name;
-  if (progress === undefined) return;
+  if (progress === undefined) return {};
   await options.onWarning?.(
     `a restore into this cluster is unfinished, so this backup may have only a part of the keys: finish it, or drop the keyspace ${progress} if it was abandoned`,
   );
+  return { duringRestore: true };
 }
 
 async function checkHints({ calls, writer }: Job, plan: BackupPlan): Promise<void> {

@@ -98,9 +98,12 @@ export class Pins {
    */
   async recover(plan: BackupPlan, copied: Tally["shards"], lost?: ShardPin): Promise<void> {
     const last = copied.at(-1)?.pin;
-    if (last === undefined ? plan.stale : last.cut === undefined) {
-      return this.#recoverWithoutCut(lost, lost ? undefined : last);
-    }
+    // Without its shard count, a copied shard may overlap those that a split has added since.
+    if (copied.some(({ pin }) => pin !== undefined && pin.shardCount === undefined))
+      throw this.#lost("the backup does not record its number of shards");
+    if (plan.stale) return this.#recoverStale(lost, lost ? undefined : last);
+    if (last !== undefined && last.cut === undefined)
+      throw this.#lost("snapshots that were not taken at one instant cannot be replaced");
     if (last !== undefined && (await this.#findCut(last, lost !== undefined))) return;
     const { shardCount } = this;
     this.#pins.clear();
@@ -119,8 +122,12 @@ export class Pins {
     // Every shard has just answered, so a node that could not be reached may be back.
     this.shardCount = shardCount;
     if (last !== undefined && (await this.#findCut(last, lost !== undefined))) return;
-    const message = "a shard's snapshots are lost, and the data has changed: start a new backup";
-    throw this.#calls.connection.failedPrecondition(message, { snapshot: "lost" });
+    throw this.#lost("a shard's snapshots are lost, and the data has changed");
+  }
+
+  #lost(reason: string): ClientError {
+    const message = `${reason}: start a new backup`;
+    return this.#calls.connection.failedPrecondition(message, { snapshot: "lost" });
   }
 
   /** @returns whether each remaining shard still has a pin of the same cut as `last` */
@@ -132,16 +139,7 @@ export class Pins {
     return this.#unpinned().length === 0;
   }
 
-  /**
-   * Recovers pins that belong to no cut: those of stale backups, and those that the nodes took with
-   * gates.
-   */
-  async #recoverWithoutCut(lost: ShardPin | undefined, begun: ShardPin | undefined): Promise<void> {
-    if ((lost ?? begun)?.unrecorded === true) {
-      const message =
-        "the snapshots that were taken on full disks cannot be replaced: start a new backup";
-      throw this.#calls.connection.failedPrecondition(message, { snapshot: "lost" });
-    }
+  async #recoverStale(lost: ShardPin | undefined, begun: ShardPin | undefined): Promise<void> {
     const { pins } = await this.#renew();
     this.#pins.clear();
     const isBegun = ({ shard, node }: ShardPin): number =>
@@ -149,7 +147,7 @@ export class Pins {
     const rank = (pin: ShardPin): number =>
       this.#preferred.some((one) => isSamePin(one, pin)) ? 2 : isBegun(pin);
     for (const pin of pins.sort((a, b) => rank(a) - rank(b) || a.revision - b.revision)) {
-      const isOwn = (pin.shardCount ?? this.shardCount) === this.shardCount;
+      const isOwn = pin.shardCount === this.shardCount;
       if (isOwn && pin.shard !== lost?.shard) this.#pins.set(pin.shard, pin);
     }
     await this.#take({ avoidNode: lost?.node ?? 0, shardCount: this.shardCount });

@@ -16,11 +16,8 @@ import {
 import { NONCE_BYTES, seal, unseal } from "@titan/platform";
 import { BackupError, corrupt, incomplete } from "../model/errors.js";
 
-/**
- * Version 2 is written only for quorum keyspaces, so that earlier releases can read the rest.
- * Version 3 is that of a continuous backup.
- */
-export const FORMAT_VERSION = { oldest: 1, siblings: 2, current: 2, feed: 3 } as const;
+/** Version 1 has no quorum keyspaces. Version 3 is that of a continuous backup. */
+export const FORMAT_VERSION = { oldest: 1, current: 2, feed: 3 } as const;
 const BACKUP_VERSIONS = { oldest: FORMAT_VERSION.oldest, current: FORMAT_VERSION.current };
 
 /** Gives the next `count` bytes, or fewer at the end. */
@@ -61,16 +58,18 @@ export class Frames {
     this.#key = key;
   }
 
-  static async create(secret: Secret): Promise<Frames> {
+  static async create(secret: Secret, version: number = FORMAT_VERSION.current): Promise<Frames> {
     const header = Buffer.alloc(HEADER_BYTES);
     header.set(MAGIC);
+    header.writeUInt16BE(version, AT.version);
     header.set(randomBytes(AT.keyCheck - AT.salt), AT.salt);
     const derived = secret === undefined ? undefined : await deriveKey(secret, header);
     if (derived !== undefined) {
       header.writeUInt16BE(1, AT.cipher);
       header.set(derived.check, AT.keyCheck);
     }
-    return new Frames(header, derived?.key).withVersion(FORMAT_VERSION.oldest);
+    header.set(sha256(header.subarray(0, AT.checksum)), AT.checksum);
+    return new Frames(header, derived?.key);
   }
 
   /** @throws BackupError if the header is not valid, or the secret does not fit it */
@@ -102,14 +101,6 @@ export class Frames {
 
   get version(): number {
     return this.header.readUInt16BE(AT.version);
-  }
-
-  /** The start of a backup with the same key and another format version. */
-  withVersion(version: number): Frames {
-    const header = Buffer.from(this.header);
-    header.writeUInt16BE(version, AT.version);
-    header.set(sha256(header.subarray(0, AT.checksum)), AT.checksum);
-    return new Frames(header, this.#key);
   }
 
   /** A new position before the first frame of the same backup. */

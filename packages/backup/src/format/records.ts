@@ -14,7 +14,7 @@ import {
   checksumOf,
 } from "../model/manifest.js";
 import type { VerifyOptions } from "../model/options.js";
-import { FORMAT_VERSION, Frames, HEADER_BYTES, type ReadBytes } from "./frames.js";
+import { Frames, HEADER_BYTES, type ReadBytes } from "./frames.js";
 import { type StoredRescue, verdictOf } from "./rescue.js";
 import type { Sink } from "./sinks.js";
 
@@ -160,7 +160,7 @@ export class Tally {
 export class BackupWriter {
   readonly tally: Tally;
   readonly #sink: Sink;
-  #frames: Frames;
+  readonly #frames: Frames;
 
   private constructor(sink: Sink, frames: Frames, tally: Tally) {
     this.tally = tally;
@@ -193,12 +193,7 @@ export class BackupWriter {
   }
 
   async append(record: BackupRecord): Promise<void> {
-    if (record.type === "start") {
-      if (record.plan.keyspaces.some(({ quorum }) => quorum !== undefined)) {
-        this.#frames = this.#frames.withVersion(FORMAT_VERSION.siblings);
-      }
-      await this.#sink.write(this.#frames.header);
-    }
+    if (record.type === "start") await this.#sink.write(this.#frames.header);
     await this.#sink.write(
       await this.#frames.encode(encodeRecord({ ...record, ...this.#incomplete() })),
     );

@@ -57,9 +57,7 @@ export async function checkPins(
     return { pins: answer.pins, unproved, doubts, completedParts, unconfirmedEntries };
   } catch (error) {
     if (!isClientError(error) || calls.options.signal?.aborted === true) throw error;
-    const isOlder = error.code === "CLIENT_UNIMPLEMENTED";
-    const unproved = isOlder ? "the node runs an older release" : `${FAILED}: ${error.message}`;
-    return { ...NOTHING_FOUND, pins, unproved };
+    return { ...NOTHING_FOUND, pins, unproved: `${FAILED}: ${error.message}` };
   }
 }
 

@@ -25,20 +25,31 @@ export type BackupErrorCode =
 
 export type Outcome = "not-applied" | "unknown";
 
+/** The cause of a failed restore, where its code has several. */
+type Reason =
+  /** A later restore of the same keyspace has taken over. */
+  | "RESTORE_SUPERSEDED"
+  /** The retention of a continuous backup has removed files that the restore was reading. */
+  | "MOMENT_REMOVED";
+
+interface BackupErrorOptions {
+  readonly cause?: unknown;
+  readonly outcome?: Outcome;
+  readonly reason?: Reason | undefined;
+}
+
 export class BackupError extends Error {
   override readonly name: string = "BackupError";
   readonly code: BackupErrorCode;
   /** `"unknown"` if a restore had begun to write to the cluster. */
   readonly outcome: Outcome;
+  readonly reason: Reason | undefined;
 
-  constructor(
-    code: BackupErrorCode,
-    message: string,
-    options: { readonly cause?: unknown; readonly outcome?: Outcome } = {},
-  ) {
+  constructor(code: BackupErrorCode, message: string, options: BackupErrorOptions = {}) {
     super(message, options);
     this.code = code;
     this.outcome = options.outcome ?? "not-applied";
+    this.reason = options.reason;
   }
 }
 
@@ -108,11 +119,16 @@ export function mismatch(message: string): BackupError {
   return new BackupError("BACKUP_MISMATCH", message);
 }
 
+export function superseded(consequence = ""): BackupError {
+  const message = `a later restore of the same keyspace has taken over${consequence}`;
+  return new BackupError("BACKUP_MISMATCH", message, { reason: "RESTORE_SUPERSEDED" });
+}
+
 /** The failure of a restore that has begun to write. */
 export function partlyRestored(connection: ClusterConnection, cause: unknown): unknown {
-  const outcome = "unknown";
-  if (isBackupError(cause)) return new BackupError(cause.code, cause.message, { cause, outcome });
-  return connection.asUncertain(cause, "the restore is incomplete");
+  if (!isBackupError(cause)) return connection.asUncertain(cause, "the restore is incomplete");
+  const { code, message, reason } = cause;
+  return new BackupError(code, message, { cause, reason, outcome: "unknown" });
 }
 
 const NO_SPACE = new Set(["ENOSPC", "EDQUOT", "EFBIG"]);

@@ -59,6 +59,8 @@ export interface BackupPlan {
   readonly series?: string;
   /** The ids of the backups in that directory that came from another copy of the cluster. */
   readonly foreign?: readonly string[];
+  /** Set if a restore into the cluster was unfinished, so the backup may have only some keys. */
+  readonly duringRestore?: true;
   /** Absent in stale backups, and in those of earlier releases. */
   readonly site?: BackupSite;
   /**

@@ -101,7 +101,7 @@ export interface RestoreOptions extends TransferOptions {
   readonly existing?: "keep" | "replace" | undefined;
   /**
    * With `"replace"`, continues although the backup has no keys there, is incomplete, or is older
-   * than the moment that was asked for, or keys may be locks of an earlier SDK release.
+   * than the moment that was asked for.
    * @default false
    */
   readonly force?: boolean | undefined;

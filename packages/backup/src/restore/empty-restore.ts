@@ -1,6 +1,6 @@
 /** Restores into empty keyspaces. It writes only final values, so any write may be repeated. */
 
-import type { KeyValue, RestoreEntriesRequest } from "@titan/proto";
+import type { KeyValue } from "@titan/proto";
 import { type ClusterCalls, quotasOf, restoreQuotas } from "../model/cluster-calls.js";
 import { aged, sizeOf } from "../model/entries.js";
 import {
@@ -10,7 +10,7 @@ import {
   toSelection,
 } from "../model/options.js";
 import { toRestoredKey } from "./restore-changes.js";
-import { checkLimits } from "./restore-limits.js";
+import { checkLimits, type PlannedWrites } from "./restore-limits.js";
 import { endWrites, inspectTarget, RestorePipeline } from "./restore-pipeline.js";
 import {
   type AccessPlan,
@@ -36,8 +36,6 @@ import {
   type KeyChanges,
   type Scope,
   SteppedWriter,
-  sendAll,
-  type Write,
 } from "./stepped-writer.js";
 
 const BATCHES_PER_CHECKPOINT = 16;
@@ -64,9 +62,9 @@ export async function restoreIntoEmpty(
     ttl: options.ttl ?? "deadline",
   };
   const target = new RestoreTarget(calls, plan, progressKeyspace);
-  const cluster = await inspectTarget(calls, false);
+  const cluster = await inspectTarget(calls);
   const pipeline = new RestorePipeline(calls, source, options, cluster);
-  const saved = await target.check(options.resume === true, cluster);
+  const saved = await target.check(options.resume === true, cluster.status);
   // If retention has changed the base of a moment, positions differ, and the keys are written again.
   const isSameBase = (saved?.baseId ?? manifest.id) === manifest.id;
   const resumed = isSameBase ? saved : { ...NO_PROGRESS, fence: saved?.fence };
@@ -95,7 +93,7 @@ async function prepare(job: Job, collections: RestoredCollections) {
   const present = plan.prefix.subarray(0, -1).includes("#")
     ? await currentKeyspaces(calls, plan.keyspaces)
     : [];
-  async function* preview(): AsyncGenerator<RestoreEntriesRequest> {
+  async function* preview(): AsyncGenerator<PlannedWrites> {
     for await (const batch of batches(job, expected)) {
       filled.add(batch.keyspace);
       if (present.some(({ name }) => name === batch.keyspace)) {
@@ -129,16 +127,11 @@ async function prepare(job: Job, collections: RestoredCollections) {
   return { access, scope, planned: { keys: expected.keys, expired: expected.expired, accessMode } };
 }
 
-/**
- * @returns undefined if the cluster does not support fences, which reject the writes of superseded
- *   restores
- */
 async function openWriter({ pipeline, target, cluster, resumed }: Job, scope: Scope) {
   // Another restore may have begun during the checks, and could write until the takeover.
-  if (resumed === undefined) await target.check(false, cluster);
-  if (!cluster.hasFences) return undefined;
+  if (resumed === undefined) await target.check(false, cluster.status);
   const writer = await pipeline.openWriter(scope, resumed?.fence);
-  if (resumed === undefined) await target.check(false, cluster);
+  if (resumed === undefined) await target.check(false, cluster.status);
   return writer;
 }
 
@@ -163,7 +156,7 @@ function* omissions({ source, plan }: Job): Generator<string> {
   }
 }
 
-async function write(job: Job, access: AccessPlan, writer: SteppedWriter | undefined) {
+async function write(job: Job, access: AccessPlan, writer: SteppedWriter) {
   const { calls, source, plan, target, resumed } = job;
   // If access control has to be turned on, that happens before any key is written. Otherwise users
   // are restored last, which keeps applications out until then.
@@ -172,7 +165,7 @@ async function write(job: Job, access: AccessPlan, writer: SteppedWriter | undef
   // Without a recorded run, nothing shows whether another restore has written since.
   const onlyAbsent = resumed?.fence?.onlyAbsent ?? resumed !== undefined;
   // An attempt takes one step for its keys and one for its fence.
-  const fence = writer && { run: writer.position.run, step: writer.position.step + 2, onlyAbsent };
+  const fence = { run: writer.position.run, step: writer.position.step + 2, onlyAbsent };
   const progress = { ...(resumed ?? NO_PROGRESS), fence };
   // The reset checkpoint is saved first. Once a dropped keyspace has been created again, nothing
   // would show that the old checkpoint is invalid.
@@ -181,11 +174,8 @@ async function write(job: Job, access: AccessPlan, writer: SteppedWriter | undef
   progress.newestKeyspace ??= await newestKeyspace(calls, plan.keyspaces);
   // The moment is recorded before the first key, so that a resumed run cannot choose another.
   await save(job, progress);
-  if (writer === undefined) await sendAll(calls, unfencedWrites(job, progress));
-  else {
-    await writer.step(changes(job, progress), { onlyAbsent });
-    await endWrites(writer);
-  }
+  await writer.step(changes(job, progress), { onlyAbsent });
+  await endWrites(writer);
   await save(job, progress);
   await checkUndropped(calls, plan.keyspaces, progress.newestKeyspace);
   // Quotas come after the keys, which they would slow down or refuse.
@@ -204,29 +194,15 @@ function save(
 }
 
 async function* changes(job: Job, progress: Checkpoint): AsyncGenerator<KeyChanges> {
-  for await (const { batch, clusterMs, onWritten } of checkpointed(job, progress)) {
-    const keys = batch.entries.map((entry) => toRestoredKey(entry, clusterMs));
-    yield { keyspace: batch.keyspace, keys, onWritten };
-  }
-}
-
-async function* unfencedWrites(job: Job, progress: Checkpoint): AsyncGenerator<Write> {
-  for await (const { batch, onWritten } of checkpointed(job, progress)) {
-    const bytes = batch.entries.reduce((sum, entry) => sum + sizeOf(entry), 0);
-    yield { send: () => job.calls.write("restoreEntries", batch), bytes, onWritten };
-  }
-}
-
-async function* checkpointed(job: Job, progress: Checkpoint) {
   let written = 0;
-  for await (const { clusterMs, ...batch } of batches(job, progress)) {
+  for await (const { keyspace, entries, clusterMs } of batches(job, progress)) {
     const reached = { ...progress };
     const onWritten = async (): Promise<void> => {
       written += 1;
       if (written % BATCHES_PER_CHECKPOINT === 0) await save(job, reached);
       await report(job, "restore", reached);
     };
-    yield { batch, clusterMs, onWritten };
+    yield { keyspace, keys: entries.map((entry) => toRestoredKey(entry, clusterMs)), onWritten };
   }
 }
 
@@ -253,14 +229,13 @@ async function* batches({ calls, source, plan, cluster }: Job, progress: Checkpo
     const nowMs = calls.wallMs();
     const clusterMs = nowMs + aheadMs.cluster;
     const latestMs = Math.max(nowMs, nowMs + aheadMs.node, pinnedAtMs);
-    const asOfMs = plan.ttl === "deadline" ? latestMs : undefined;
-    const ageMs = (asOfMs ?? pinnedAtMs) - pinnedAtMs;
+    const ageMs = plan.ttl === "deadline" ? latestMs - pinnedAtMs : 0;
     let entries: KeyValue[] = [];
     let bytes = 0;
     for (const saved of left) {
       const size = sizeOf(saved);
       if (entries.length >= maxKeys || (entries.length > 0 && bytes + size > maxBytes)) {
-        yield { keyspace, entries, asOfMs, clusterMs };
+        yield { keyspace, entries, clusterMs };
         entries = [];
         bytes = 0;
       }
@@ -276,6 +251,6 @@ async function* batches({ calls, source, plan, cluster }: Job, progress: Checkpo
       progress.keys += 1;
       progress.bytes += size;
     }
-    if (entries.length > 0) yield { keyspace, entries, asOfMs, clusterMs };
+    if (entries.length > 0) yield { keyspace, entries, clusterMs };
   }
 }

@@ -40,13 +40,6 @@ export interface Difference {
   readonly entry?: KeyValue;
   /** The size of the cluster's key with its values. */
   readonly liveBytes: number;
-  /** Whether the change may delete or restore a lock that an earlier SDK release created. */
-  readonly mayBeLock?: boolean;
-  /**
-   * For a key that is left alone because it may be a lock: when it expires, unless its holder
-   * renews it.
-   */
-  readonly expiresAtMs?: number;
 }
 
 export interface Differences {
@@ -58,26 +51,16 @@ interface LiveKey {
   readonly digest: string;
   readonly expiresAtMs: number;
   readonly bytes: number;
-  readonly lock?: Likeness;
+  readonly isLock: boolean;
 }
-
-/**
- * How much a key resembles a lock, which to a server is an ordinary key. Current locks are marked.
- * Those of earlier releases are not, and look like any other token with a time to live.
- */
-type Likeness = "marked" | "brief" | "lasting" | undefined;
-type Verdict = Pick<Difference, "action" | "mayBeLock" | "expiresAtMs">;
 
 type Values = RestoredKey["values"];
 
 /** The tolerance for comparing expiry times, which are computed from a listing's times to live. */
 const EXPIRY_TOLERANCE_MS = 1_000;
-/** A replace waits at most this long for keys that may be locks to expire. */
-const BRIEF_MS = 60_000;
-const MAX_LOCK_MS = 86_400_000;
 const LOCK_OWNER = new RegExp(`^[0-9a-f]{${OWNER_DIGITS}}$`);
 const KEYS_AT_ONCE = 2048;
-const UNREAD: LiveKey = { digest: "", expiresAtMs: 0, bytes: 0 };
+const UNREAD: LiveKey = { digest: "", expiresAtMs: 0, bytes: 0, isLock: false };
 
 /**
  * Compares each key of the backup with the cluster, and yields the result. With `replaces`, it also
@@ -108,9 +91,9 @@ export async function* differences(comparison: Comparison): AsyncGenerator<Diffe
           continue;
         }
         const [live, wanted] = [table.get(name), toRestoredKey(entry, nowMs)];
-        const lock = entry.versions === undefined ? lockIn(saved.value, saved.ttlMs) : undefined;
-        const verdict = verdictOn(live, summarize(wanted.values, 0, lock), comparison);
-        keys.push({ ...verdict, wanted, entry, liveBytes: live?.bytes ?? 0 });
+        const isLock = entry.versions === undefined && holdsLock(saved.value, saved.ttlMs);
+        const action = actionOn(live, summarize(wanted.values, 0, isLock), comparison);
+        keys.push({ action, wanted, entry, liveBytes: live?.bytes ?? 0 });
         table.delete(name);
       }
       yield { keyspace, keys };
@@ -119,25 +102,19 @@ export async function* differences(comparison: Comparison): AsyncGenerator<Diffe
   }
 }
 
-function verdictOn(
+function actionOn(
   live: LiveKey | undefined,
   saved: LiveKey | undefined,
   { replaces, isExact }: Comparison,
-): Verdict {
-  if (live !== undefined && !replaces) return { action: "kept" };
+): Difference["action"] {
+  if (live !== undefined && !replaces) return "kept";
   // Locks are left alone, because a restored lock could be renewed by a holder with an outdated
   // fencing token.
-  if (!isExact && [live?.lock, saved?.lock].includes("marked")) return { action: "locks" };
-  const mayBeLock = (live?.lock ?? saved?.lock) !== undefined;
-  if (live === undefined) return { action: "created", mayBeLock };
-  const extraMs = live.expiresAtMs - (saved?.expiresAtMs ?? 0);
-  const isSame = saved?.digest === live.digest;
-  if (isSame && Math.abs(extraMs) <= EXPIRY_TOLERANCE_MS) return { action: "unchanged" };
-  // The change would only remove the key sooner, so it is skipped. If the key is a held lock, its
-  // holder renews it; otherwise it expires soon.
-  if (!isExact && live.lock === "brief" && (saved === undefined || (isSame && extraMs > 0)))
-    return { action: "locks", expiresAtMs: live.expiresAtMs };
-  return { action: saved === undefined ? "deleted" : "overwritten", mayBeLock };
+  if (!isExact && (live?.isLock || saved?.isLock)) return "locks";
+  if (live === undefined) return "created";
+  if (saved === undefined) return "deleted";
+  const isSameExpiry = Math.abs(live.expiresAtMs - saved.expiresAtMs) <= EXPIRY_TOLERANCE_MS;
+  return saved.digest === live.digest && isSameExpiry ? "unchanged" : "overwritten";
 }
 
 function* surplus(
@@ -153,8 +130,8 @@ function* surplus(
       if (page.keys.length > 0) yield page;
       page = { keyspace, keys: [] };
     }
-    const verdict = verdictOn(live, undefined, comparison);
-    page.keys.push({ ...verdict, wanted: { key, values: [] }, liveBytes: live.bytes });
+    const action = actionOn(live, undefined, comparison);
+    page.keys.push({ action, wanted: { key, values: [] }, liveBytes: live.bytes });
   }
   if (page.keys.length > 0) yield page;
 }
@@ -175,7 +152,7 @@ async function* liveKeys(
     else if (saved.quorum === undefined) {
       for await (const { key, value, ttlMs } of connection.entries(keyspace, range)) {
         const values = [{ value, writtenAtMs: 0, expiresAtMs: deadline(ttlMs) }];
-        yield [key, summarize(values, key.length, lockIn(value, ttlMs))];
+        yield [key, summarize(values, key.length, holdsLock(value, ttlMs))];
       }
     } else {
       for await (const { key, siblings } of connection.quorumEntries(keyspace, range)) {
@@ -186,16 +163,14 @@ async function* liveKeys(
   }
 }
 
-function lockIn(value: Uint8Array, ttlMs: number | undefined): Likeness {
-  if (ttlMs === undefined) return undefined;
+/** To a server, a lock is an ordinary key. The SDK marks the owner ID with which its value begins. */
+function holdsLock(value: Uint8Array, ttlMs: number | undefined): boolean {
+  if (ttlMs === undefined) return false;
   const owner = String.fromCharCode(...value.subarray(0, OWNER_DIGITS));
-  if (!LOCK_OWNER.test(owner)) return undefined;
-  if (owner.endsWith(OWNER_MARK)) return "marked";
-  if (ttlMs > MAX_LOCK_MS) return undefined;
-  return ttlMs <= BRIEF_MS ? "brief" : "lasting";
+  return LOCK_OWNER.test(owner) && owner.endsWith(OWNER_MARK);
 }
 
-function summarize(values: Values, keyBytes = 0, lock?: Likeness): LiveKey {
+function summarize(values: Values, keyBytes = 0, isLock = false): LiveKey {
   const hash = createHash("sha256");
   let [bytes, expiresAtMs] = [keyBytes, 0];
   for (const one of values) {
@@ -203,5 +178,5 @@ function summarize(values: Values, keyBytes = 0, lock?: Likeness): LiveKey {
     bytes += one.value.length;
     expiresAtMs = Math.max(expiresAtMs, one.expiresAtMs);
   }
-  return { digest: hash.digest().toString("latin1", 0, 16), expiresAtMs, bytes, lock };
+  return { digest: hash.digest().toString("latin1", 0, 16), expiresAtMs, bytes, isLock };
 }

@@ -4,7 +4,6 @@
  * existing keyspaces.
  */
 
-import { waitFor } from "@titan/platform";
 import type { GetStatusResponse, Keyspace, KeyspaceQuota } from "@titan/proto";
 import { type ClusterCalls, quotasOf } from "../model/cluster-calls.js";
 import { mismatch } from "../model/errors.js";
@@ -39,7 +38,6 @@ import {
   currentKeyspaces,
   holderDown,
   newestKeyspace,
-  type Support,
   unreachableHolder,
 } from "./restore-target.js";
 import { RestoredCollections } from "./restored-collections.js";
@@ -52,12 +50,6 @@ type Counts = Record<Action, number>;
 interface Growth extends Record<"puts" | "deletes", { keys: number; bytes: number }> {
   /** Whether the backup has an unexpired key in this keyspace. */
   isBackedUp: boolean;
-}
-
-/** The keys that are to change although they may be locks of an earlier SDK release. */
-interface Doubts {
-  count: number;
-  first: string;
 }
 
 interface Job extends Comparison {
@@ -78,11 +70,11 @@ export async function restoreLive(
 ): Promise<RestoreResult> {
   const chosen = choose(source, options);
   checkChoice(source, chosen, options);
-  const cluster = await inspectTarget(calls, true);
+  const cluster = await inspectTarget(calls);
   const pipeline = new RestorePipeline(calls, source, options, cluster);
   const { status, quotas } = cluster;
   const { keyspaces } = await calls.read("listKeyspaces", {});
-  const targets = await targetsOf(calls, keyspaces, chosen, options, cluster);
+  const targets = await targetsOf(calls, keyspaces, chosen, options, status);
   const [replaces, ttl] = [options.existing === "replace", options.ttl ?? "deadline"];
   const collections = new RestoredCollections(calls);
   const job = {
@@ -98,11 +90,9 @@ export async function restoreLive(
   const warnings = [...accessWarnings(job, status), ...sourceWarnings(source, chosen)];
   if (keyspaces.some(({ name }) => PROGRESS_KEYSPACE.test(name))) warnings.push(UNFINISHED);
   const [planned, growths] = [noCounts(), new Map<string, Growth>()];
-  const doubts: Doubts = { count: 0, first: "" };
   const { spaceCheck, minToken } = options;
   const limits = { ...cluster, quotas: [], spaceCheck };
-  warnings.push(...(await checkLimits(plan(job, planned, growths, doubts), 0, limits)));
-  warnings.push(...checkLocks(job, doubts));
+  warnings.push(...(await checkLimits(plan(job, planned, growths), 0, limits)));
   if (!options.force) checkDeletes(growths, planned);
   const deletesFirst = checkQuotas(growths, quotas);
   const needed = { ...job, targets: targets.filter((one) => isNeeded(job, one, growths)) };
@@ -177,24 +167,6 @@ function checkDeletes(growths: ReadonlyMap<string, Growth>, { expired }: Counts)
   }
 }
 
-function addDoubts(doubts: Doubts, { keyspace, keys }: Differences): Doubts {
-  for (const { wanted, mayBeLock } of keys) {
-    if (!mayBeLock) continue;
-    doubts.count += 1;
-    doubts.first ||= `${JSON.stringify(Buffer.from(wanted.key).toString())} in ${keyspace}`;
-  }
-  return doubts;
-}
-
-function checkLocks({ replaces, options }: Job, { count, first }: Doubts): string[] {
-  if (count === 0) return [];
-  const problem = `keys that look like locks of an earlier SDK release are to change (${count}, such as ${first}). If they are locks, they may get two holders`;
-  if (!replaces || options.force) return [problem];
-  throw mismatch(
-    `${problem}: choose a --prefix without them, or pass --force if they are not locks or their holders are stopped`,
-  );
-}
-
 function locksWarning({ locks }: Counts): string {
   return `locks are neither removed nor brought back (${locks})`;
 }
@@ -231,15 +203,15 @@ async function targetsOf(
   keyspaces: readonly Keyspace[],
   chosen: Chosen,
   { into, existing, resume }: RestoreOptions,
-  support: Support,
+  status: GetStatusResponse,
 ): Promise<LiveTarget[]> {
   const targets: LiveTarget[] = [];
-  const down = unreachableHolder(support.status);
+  const down = unreachableHolder(status);
   for (const saved of chosen.keyspaces) {
     const name = into ?? saved.name;
     const present = keyspaces.find((one) => one.name === name);
     targets.push({ saved, name, exists: present !== undefined, isDegraded: down !== undefined });
-    if (present === undefined) checkCreatable({ ...saved, name }, support);
+    if (present === undefined) checkCreatable({ ...saved, name }, status);
     else checkKind({ ...saved, name }, present);
     // A listing without all replicas could miss a key. That key must not survive a replace, or make
     // a keyspace look empty.
@@ -273,7 +245,6 @@ async function* plan(
   job: Job,
   counts: Counts,
   growths: Map<string, Growth>,
-  doubts: Doubts,
 ): AsyncGenerator<PlannedWrites> {
   const { onChange, onProgress } = job.options;
   const progress = { keys: 0, bytes: 0 };
@@ -281,7 +252,6 @@ async function* plan(
     const none = { puts: { keys: 0, bytes: 0 }, deletes: { keys: 0, bytes: 0 } };
     const growth = growths.get(keyspace) ?? { ...none, isBackedUp: false };
     growths.set(keyspace, growth);
-    addDoubts(doubts, { keyspace, keys });
     const exists = job.targets.some((target) => target.name === keyspace && target.exists);
     for (const { action, wanted, liveBytes } of keys) {
       counts[action] += 1;
@@ -371,13 +341,9 @@ async function write(job: Job, writer: SteppedWriter, planned: Counts, deletesFi
   const newest = await newestKeyspace(calls, targets);
   const total = planned.created + planned.overwritten + planned.deleted;
   const progress = { keys: 0, bytes: 0 };
-  let expiredAtMs = 0;
   async function* changes(chosen: readonly Action[], counts: Counts): AsyncGenerator<KeyChanges> {
     for await (const { keyspace, keys: all } of differences(now)) {
-      // A key that looks like a lock may have appeared since the plan was made.
-      checkLocks(job, addDoubts({ count: 0, first: "" }, { keyspace, keys: all }));
       for (const { action } of all) counts[action] += 1;
-      for (const { expiresAtMs = 0 } of all) expiredAtMs = Math.max(expiredAtMs, expiresAtMs);
       const keys = all.filter(({ action }) => chosen.includes(action)).map(({ wanted }) => wanted);
       if (keys.length === 0) continue;
       yield { keyspace, keys };
@@ -397,12 +363,6 @@ async function write(job: Job, writer: SteppedWriter, planned: Counts, deletesFi
   for (const target of targets) {
     const quota = savedQuota(job, target);
     if (quota !== undefined && isRecreated(job, target)) await calls.write("setQuota", quota);
-  }
-  // Waits for the keys that were skipped as possible locks to expire. Only renewed ones remain.
-  const leftMs = expiredAtMs - calls.wallMs();
-  if (leftMs > 0) {
-    await waitFor(calls.clock, leftMs, options.signal, undefined, true);
-    options.signal?.throwIfAborted();
   }
   const deleted = early.deleted + counts.deleted;
   return { ...counts, created: counts.created - kept, kept: counts.kept + kept, deleted };

@@ -82,25 +82,23 @@ test("a restore checks the limits of every node, and names a node that did not a
   expect(await check(capacity(2, 99, 0))).toEqual([expect.stringMatching(/not be checked: n3$/)]);
 });
 
-test("a restore counts existing, restored and progress keyspaces once toward the keyspace limit", async () => {
+test("a restore counts existing and restored keyspaces once toward the keyspace limit", async () => {
   const range = (from: number, length: number) =>
     Array.from({ length }, (_, at) => ({ id: at, name: `k${from + at}`, defaultTtlMs: 0 }));
   const calls = {
     read: async () => ({ keyspaces: range(0, 1000) }),
     connection: { keys: () => [] },
   };
-  const check = (restored: number, exemptsProgress = false) =>
+  const check = (restored: number) =>
     new RestoreTarget(calls as unknown as ClusterCalls, {
       backupId: "b",
       keyspaces: range(990, restored),
       prefix: Buffer.alloc(0),
       isWholeCluster: true,
       ttl: "deadline",
-    }).check(false, { exemptsProgress });
-  await expect(check(33)).resolves.toBeUndefined();
-  await expect(check(34)).rejects.toMatchObject(refusal("needs 1025 keyspaces"));
-  await expect(check(34, true)).resolves.toBeUndefined();
-  await expect(check(35, true)).rejects.toMatchObject(refusal("needs 1025 keyspaces"));
+    }).check(false);
+  await expect(check(34)).resolves.toBeUndefined();
+  await expect(check(35)).rejects.toMatchObject(refusal("needs 1025 keyspaces"));
 });
 
 test.each([

@@ -4,8 +4,8 @@ import { deflateRawSync } from "node:zlib";
 import type {
   GetStatusResponse,
   KeyspaceQuota,
+  KeyValue,
   NodeCapacity,
-  RestoreEntriesRequest,
   ShardStatus,
 } from "@titan/proto";
 import { sizeOf } from "../model/entries.js";
@@ -35,7 +35,9 @@ interface Demand {
   keys: number;
 }
 
-export interface PlannedWrites extends RestoreEntriesRequest {
+export interface PlannedWrites {
+  readonly keyspace: string;
+  readonly entries: readonly KeyValue[];
   /** The keys exist already, so they need no more room. */
   readonly overwrites?: boolean;
 }
@@ -134,7 +136,7 @@ async function measure(
   return demand;
 }
 
-function savedByCompression(entries: RestoreEntriesRequest["entries"]): number {
+function savedByCompression(entries: PlannedWrites["entries"]): number {
   const values = entries.flatMap(
     ({ value, versions }) => versions?.siblings.map((one) => one.value) ?? [value],
   );

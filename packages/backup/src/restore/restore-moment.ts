@@ -59,7 +59,11 @@ export async function restoreMoment(
       const { outcome } = cause;
       if (outcome === "not-applied" && attempt < ATTEMPTS && isEarlier(oldest)) continue;
       const message = `${OVERTAKEN}, and the backup now begins at ${isoOf(oldest.readyMs)}: raise --keep of titan backup --follow before you restore again`;
-      throw new BackupError("BACKUP_INCOMPLETE", message, { cause, outcome });
+      throw new BackupError("BACKUP_INCOMPLETE", message, {
+        cause,
+        outcome,
+        reason: "MOMENT_REMOVED",
+      });
     }
   }
 }
@@ -80,8 +84,8 @@ async function momentSource(
   const { plan, chain } = await feed.open(atMs ?? "latest", planner);
   const { manifest } = plan.base;
   const quorum = chosen.keyspaces.filter((one) => one.quorum !== undefined);
-  // Below feature level 8, quorum writes cause no cuts, so the cut's time would understate the age
-  // of the quorum keyspaces.
+  // In a feed without quorum journals, quorum writes cause no cuts, so the cut's time would
+  // understate the age of the quorum keyspaces.
   const askedMs = atMs ?? plan.throughMs;
   const lags = lagWarnings(plan, askedMs, MAX_LAG_MS);
   const quorumMs = quorumThroughMs(plan);

@@ -16,12 +16,12 @@
  */
 
 import type { ClusterCapacity, GetStatusResponse, KeyspaceQuota } from "@titan/proto";
-import { type ClusterCalls, hasReason } from "../model/cluster-calls.js";
-import { isBackupError, mismatch, partlyRestored } from "../model/errors.js";
+import type { ClusterCalls } from "../model/cluster-calls.js";
+import { mismatch, partlyRestored, superseded } from "../model/errors.js";
 import type { RestoreOptions, RestoreResult } from "../model/options.js";
 import { latestNodeTime, raiseRevisions } from "./restore-revisions.js";
 import type { RestoreSource } from "./restore-source.js";
-import { currentKeyspaces, type Support } from "./restore-target.js";
+import { currentKeyspaces } from "./restore-target.js";
 import { type Position, type Scope, SteppedWriter } from "./stepped-writer.js";
 
 /** A smaller difference between two clocks is ignored, since it may be only network delay. */
@@ -29,12 +29,10 @@ const MIN_SKEW_MS = 250;
 
 type Outcome = Pick<RestoreResult, "keys" | "expired"> & Partial<RestoreResult>;
 
-interface TargetCluster extends Support, Partial<Omit<ClusterCapacity, "exemptsProgress">> {
+interface TargetCluster extends Partial<ClusterCapacity> {
   readonly status: GetStatusResponse;
   readonly quotas: readonly KeyspaceQuota[];
   readonly maxSiblingBytes: number;
-  /** False below feature level 7, which has only the unordered `restoreEntries`. */
-  readonly hasFences: boolean;
   /** How far a node's clock, and the time by which keys expire, are ahead of this machine's. */
   readonly aheadMs: { readonly node: number; readonly cluster: number };
 }
@@ -88,10 +86,10 @@ export class RestorePipeline {
   }
 
   /** Carries out a plan, unless this is a dry run. Only `write` may change keys. */
-  async run<Writer>(
+  async run(
     planned: Outcome,
-    open: () => Promise<Writer>,
-    write: (writer: Writer) => Promise<Outcome>,
+    open: () => Promise<SteppedWriter>,
+    write: (writer: SteppedWriter) => Promise<Outcome>,
   ): Promise<RestoreResult> {
     const { calls, source, options, cluster, warnings } = this;
     const [{ manifest, moment }, { accessMode }] = [source, cluster.status];
@@ -106,30 +104,19 @@ export class RestorePipeline {
   }
 }
 
-/**
- * Reads the target cluster's capabilities, limits and clocks, without changing anything.
- * @param needsFences whether to refuse a cluster that cannot fence off earlier restores
- */
-export async function inspectTarget(
-  calls: ClusterCalls,
-  needsFences: boolean,
-): Promise<TargetCluster> {
+/** Reads the target cluster's limits and clocks, without changing anything. */
+export async function inspectTarget(calls: ClusterCalls): Promise<TargetCluster> {
   const aheadOf = (timeMs = calls.wallMs()): number =>
     Math.abs(timeMs - calls.wallMs()) < MIN_SKEW_MS ? 0 : timeMs - calls.wallMs();
-  // An empty write checks that the node supports restores, and that the caller has permission.
+  // An empty write checks that the caller has permission.
   const probe = { keyspace: "", entries: [], withCapacity: true };
   const { maxSiblingBytes = 0, capacity } = await calls.read("restoreEntries", probe);
   const node = aheadOf(capacity?.wallMs);
-  const fence = await SteppedWriter.check(calls).catch((error: unknown) => {
-    const isOld = isBackupError(error) || hasReason(error, "CLUSTER_STATE");
-    if (needsFences || !isOld || capacity?.exemptsProgress) throw error;
-  });
+  const fence = await SteppedWriter.check(calls);
   return {
     ...capacity,
     maxSiblingBytes,
-    supportsQuorum: maxSiblingBytes > 0,
-    hasFences: fence !== undefined,
-    aheadMs: { node, cluster: fence?.clusterMs === undefined ? node : aheadOf(fence.clusterMs) },
+    aheadMs: { node, cluster: fence.clusterMs === undefined ? node : aheadOf(fence.clusterMs) },
     status: await calls.read("getStatus", {}),
     quotas: (await calls.read("listQuotas", {})).quotas,
   };
@@ -140,5 +127,5 @@ export async function inspectTarget(
  */
 export async function endWrites(writer: SteppedWriter): Promise<void> {
   if (await writer.fence()) return;
-  throw mismatch("a later restore of the same keyspace has taken over");
+  throw superseded();
 }

@@ -46,9 +46,8 @@ export async function raiseRevisions(
   const saved = { highest, savedAtMs: Date.parse(startedAt) };
   const nowMs = Math.max(calls.wallMs(), nodeTimeMs);
   const { revisionFloor, warning } = revisionFloorOf(saved, nowMs, minToken);
-  const answer = await calls.write("restoreEntries", { keyspace: "", entries: [], revisionFloor });
-  if (answer.revisionsRaised === true) return warning;
-  return `fencing tokens may be lower than before, because the cluster is below feature level 4: ${ADVICE}`;
+  await calls.write("restoreEntries", { keyspace: "", entries: [], revisionFloor });
+  return warning;
 }
 
 /**

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { GetStatusResponse, Keyspace } from "@titan/proto";
 import { type ClusterCalls, hasReason } from "../model/cluster-calls.js";
 import type { QuorumLevel } from "../model/connection.js";
-import { BackupError, mismatch } from "../model/errors.js";
+import { BackupError, mismatch, superseded } from "../model/errors.js";
 import { type BackupKeyspace, checksumOf } from "../model/manifest.js";
 import { PROGRESS_KEYSPACE } from "../model/options.js";
 
@@ -31,15 +31,9 @@ export interface Checkpoint {
   newestKeyspace?: number | undefined;
   /**
    * The writer's run number, and the last step that an attempt may have used; see
-   * `stepped-writer.ts`. Absent without a fenced writer.
+   * `stepped-writer.ts`. Absent in the checkpoints of releases up to 0.2.0.
    */
   fence?: { run: number; step: number; onlyAbsent: boolean } | undefined;
-}
-
-export interface Support {
-  readonly status?: GetStatusResponse;
-  readonly supportsQuorum?: boolean | undefined;
-  readonly exemptsProgress?: boolean | undefined;
 }
 
 export const NO_PROGRESS: Readonly<Checkpoint> = { position: 0, keys: 0, bytes: 0, expired: 0 };
@@ -74,7 +68,7 @@ export class RestoreTarget {
    * @returns the checkpoint of an interrupted run, if there was one
    * @throws BackupError `BACKUP_NOT_EMPTY`, `BACKUP_MISMATCH`
    */
-  async check(resume: boolean, support: Support = {}): Promise<Checkpoint | undefined> {
+  async check(resume: boolean, status?: GetStatusResponse): Promise<Checkpoint | undefined> {
     const { keyspaces } = await this.#calls.read("listKeyspaces", {});
     const unfinished = keyspaces.find(({ name }) => PROGRESS_KEYSPACE.test(name))?.name;
     const isResumed = unfinished === this.#name && resume;
@@ -88,7 +82,7 @@ export class RestoreTarget {
     }
     // A listing at the keyspace's own read quorum (R) could miss keys that the restore would then
     // replace.
-    const down = unreachableHolder(support.status);
+    const down = unreachableHolder(status);
     const level = down === undefined ? "all" : "quorum";
     for (const { name, defaultTtlMs, quorum } of keyspaces) {
       const saved = this.#plan.keyspaces.find((keyspace) => keyspace.name === name);
@@ -110,15 +104,14 @@ export class RestoreTarget {
     }
     for (const saved of this.#plan.keyspaces) {
       const present = keyspaces.find(({ name }) => name === saved.name);
-      if (present === undefined) checkCreatable(saved, support);
+      if (present === undefined) checkCreatable(saved, status);
       else this.#compareKind(saved, present);
     }
     const names = [...keyspaces, ...this.#plan.keyspaces].map(({ name }) => name);
-    const size = new Set([this.#name, ...names]).size - (support.exemptsProgress ? 1 : 0);
+    const { size } = new Set(names.filter((name) => name !== this.#name));
     if (size > MAX_KEYSPACES) {
-      const progress = support.exemptsProgress ? "" : ", including one for its progress";
       throw mismatch(
-        `the restore needs ${size} keyspaces${progress}, and the maximum is ${MAX_KEYSPACES}: choose fewer with --keyspace`,
+        `the restore needs ${size} keyspaces, and the maximum is ${MAX_KEYSPACES}: choose fewer with --keyspace`,
       );
     }
     if (!isResumed) return undefined;
@@ -139,8 +132,8 @@ export class RestoreTarget {
 
   /** The refusal to resume a restore that would overwrite a later one. */
   superseded(): BackupError {
-    return mismatch(
-      `a later restore of the same keyspace has taken over, so this one cannot be resumed: drop the keyspace ${this.#name}, and restore what is still needed with --only-missing or --replace`,
+    return superseded(
+      `, so this one cannot be resumed: drop the keyspace ${this.#name}, and restore what is still needed with --only-missing or --replace`,
     );
   }
 
@@ -197,7 +190,7 @@ export async function loadCheckpoint(calls: ClusterCalls, keyspace: string): Pro
 
 type Named = readonly { readonly name: string }[];
 
-/** Returns those of `keyspaces` that exist in the cluster. An earlier release reports none. */
+/** Returns those of `keyspaces` that exist in the cluster. */
 export async function currentKeyspaces(
   calls: ClusterCalls,
   keyspaces: Named,
@@ -288,14 +281,9 @@ export function unreachableHolder(status: GetStatusResponse | undefined): string
 
 export function checkCreatable(
   { name, quorum }: BackupKeyspace,
-  { status, supportsQuorum }: Support,
+  status: GetStatusResponse | undefined,
 ): void {
   if (quorum === undefined) return;
-  if (supportsQuorum !== true) {
-    throw mismatch(
-      `"${name}" is a quorum keyspace: upgrade this cluster, or choose other keyspaces with --keyspace`,
-    );
-  }
   const needed = Math.max(quorum.r, quorum.w);
   const { replicationFactor = 1, nodes = [] } = status?.cluster ?? {};
   const replicas = Math.min(replicationFactor, nodes.length);

@@ -12,7 +12,6 @@ import { PageGrowth } from "@titan/platform";
 import type { FenceStepsResponse, NodeCapacity, RestoredKey, RestoreStep } from "@titan/proto";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import { isClientError } from "../model/connection.js";
-import { mismatch } from "../model/errors.js";
 import { checksumOf } from "../model/manifest.js";
 
 /** Any number of keys of one keyspace. A key without values is deleted. */
@@ -73,7 +72,7 @@ export class SteppedWriter {
   /**
    * Takes over from all earlier writers of these keyspaces, whose writes to them fail from then on.
    * @param resumed continues an interrupted run instead, which takes over from no other restore
-   * @throws BackupError `BACKUP_MISMATCH` for an older release; ClientError
+   * @throws ClientError
    */
   static async open(
     calls: ClusterCalls,
@@ -150,7 +149,7 @@ export class SteppedWriter {
   }
 }
 
-export interface Write {
+interface Write {
   readonly send: () => Promise<unknown>;
   readonly bytes: number;
   readonly onWritten: KeyChanges["onWritten"] | undefined;
@@ -160,7 +159,7 @@ export interface Write {
  * Sends a few writes at a time, and reports them in order. No write is in flight when the promise
  * settles.
  */
-export async function sendAll(
+async function sendAll(
   { clock, isNear }: ClusterCalls,
   writes: AsyncIterable<Write>,
 ): Promise<void> {
@@ -215,19 +214,14 @@ async function fence(calls: ClusterCalls, scope: Fenced, position: Position) {
     const answer = await calls.write("fenceSteps", { at: { ...position, restoreId }, quorum });
     result = { ...answer, highestRun: Math.max(result.highestRun, answer.highestRun) };
   };
-  try {
-    for (let from = 0; from < scope.length; from += FENCES_IN_FLIGHT)
-      await Promise.all(
-        scope.slice(from, from + FENCES_IN_FLIGHT).map((one) => raise(one.restoreId)),
-      );
-    // One quorum fence serves all keyspaces, once their steps are raised.
-    const quorum = scope.find(({ isQuorum }) => isQuorum);
-    if (quorum !== undefined && position !== UNSTARTED) await raise(quorum.restoreId, true);
-    return result;
-  } catch (error) {
-    if (!isClientError(error) || error.code !== "CLIENT_UNIMPLEMENTED") throw error;
-    throw mismatch("this cluster runs an older release, which cannot do this: upgrade every node");
-  }
+  for (let from = 0; from < scope.length; from += FENCES_IN_FLIGHT)
+    await Promise.all(
+      scope.slice(from, from + FENCES_IN_FLIGHT).map((one) => raise(one.restoreId)),
+    );
+  // One quorum fence serves all keyspaces, once their steps are raised.
+  const quorum = scope.find(({ isQuorum }) => isQuorum);
+  if (quorum !== undefined && position !== UNSTARTED) await raise(quorum.restoreId, true);
+  return result;
 }
 
 function* inBatches(all: readonly RestoredKey[], limits: BatchLimits): Generator<RestoredKey[]> {

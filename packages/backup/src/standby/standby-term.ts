@@ -8,7 +8,6 @@ import { randomHex } from "@titan/platform";
 import type { GetStandbyResponse, StandbyCatalog, StandbyProgress } from "@titan/proto";
 import type { FeedIdentity } from "../continuous/types.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
-import { isClientError } from "../model/connection.js";
 import { mismatch } from "../model/errors.js";
 import { isEverything } from "../model/options.js";
 import { type KeyChanges, SteppedWriter } from "../restore/stepped-writer.js";
@@ -18,10 +17,8 @@ const HOLDER_DIGITS = 32;
 
 /** @throws BackupError `BACKUP_MISMATCH` if the cluster has never been a standby */
 export async function readStandby(calls: ClusterCalls): Promise<GetStandbyResponse> {
-  const state = await calls.read("getStandby", {}).catch((error: unknown) => {
-    if (!isClientError(error) || error.code !== "CLIENT_UNIMPLEMENTED") throw error;
-  });
-  if (state?.standby !== undefined || state?.promotion !== undefined) return state;
+  const state = await calls.read("getStandby", {});
+  if (state.standby !== undefined || state.promotion !== undefined) return state;
   throw mismatch(
     "this cluster is not a standby: check the endpoint, or create one by starting new nodes with --standby",
   );

@@ -6,7 +6,12 @@ import { BackupError, type RestoreResult } from "../../src/backup/index.js";
 import { Rig } from "./rig.js";
 
 const retention: unknown = expect.stringContaining("retention removed");
-const refusal = { code: "BACKUP_INCOMPLETE", message: retention, outcome: "not-applied" };
+const refusal = {
+  code: "BACKUP_INCOMPLETE",
+  reason: "MOMENT_REMOVED",
+  message: retention,
+  outcome: "not-applied",
+};
 
 test.each([
   { name: "plans again", stalls: 1, plans: 2, wanted: { warnings: [retention] } },
