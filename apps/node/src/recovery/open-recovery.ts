@@ -42,19 +42,19 @@ export function openRecovery(setup: RecoverySetup): Recovery {
   const { settings, view, router, peers, stopping } = setup;
   const { clock, random, fileSystem } = setup.ports;
   const { nodeNumber: self, replica } = view;
-  const localPins = new LocalPins({ self, clock, replica, map: () => view.map });
+  const localPins = new LocalPins({ self, clock, replica });
   stopping.addEventListener("abort", () => localPins.releaseAll(), { once: true });
   const read: PageReader = (request, scope) =>
     request.quorum === undefined
       ? localPins.read(request)
-      : readQuorumPage({ view, router, clock, localPins }, request, scope);
+      : readQuorumPage({ view, router, clock }, request, scope);
   servePins(peers, localPins, read);
   const routes = new ShardRoutes(view);
   const routing = { view, clock, random, routes, access: new ShardAccess(view) };
   const rescue = new RescuePins({ view, clock, local: localPins }, peers);
   const cuts = new Cuts({ ...routing, replica });
   cuts.serve(peers);
-  const pins = new ClusterPins({ ...routing, local: localPins, cuts });
+  const pins = new ClusterPins({ view, clock, local: localPins, cuts });
   const leases = new SnapshotLeases({
     clock,
     limits: {

@@ -6,7 +6,21 @@ import { TitanClient } from "@titan/client";
 import { type BackupProgress, backup, readBackup } from "@titan/client/backup";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { startNode } from "../../src/index.js";
+import { partsOf, type RunningNode } from "../../src/wiring/running-node.js";
+import { withNodes } from "../cluster/support/nodes.js";
 import { ACCOUNTS, openAccounts, TOTAL, totalOf } from "../support/accounts.js";
+
+const WAIT = { timeout: 30_000 };
+const MIN_FREE_BYTES = 1024 ** 3;
+
+function isShort(node: RunningNode): boolean {
+  return partsOf(node).cluster.host.status().isShortOfSpace;
+}
+
+function hasPrepared(node: RunningNode): boolean {
+  const replicas = partsOf(node).cluster.replicas.replicas();
+  return replicas.some((replica) => replica.lockStats().prepared > 0);
+}
 
 test("a node with a full disk can be backed up, including the writes that are only in its log", async () => {
   const directory = await mkdtemp(join(tmpdir(), "titan-full-disk-"));
@@ -34,6 +48,7 @@ test("a node with a full disk can be backed up, including the writes that are on
     { type: "put", key: "added", value: "5" },
   ]);
   disk.capacityBytes = 0;
+  await expect.poll(() => isShort(node), WAIT).toBe(true);
 
   const path = join(directory, "full");
   const onProgress = ({ keys }: BackupProgress): void => {
@@ -46,3 +61,44 @@ test("a node with a full disk can be backed up, including the writes that are on
   expect(manifest).toMatchObject({ stale: false, keys: ACCOUNTS.length + 1 });
   expect(await totalOf(readBackup(path))).toBe(TOTAL + 5);
 }, 120_000);
+
+test.each([
+  ["all disks are low gives an ordered backup", 3, MIN_FREE_BYTES, { ordered: true }],
+  ["all disks are full gives an unordered backup", 3, 0, { ordered: false }],
+  // Whether there is a cut depends on whether the third node leads all shards by then.
+  ["two disks are full is backed up", 2, 0, {}],
+])(
+  "a cluster of three nodes in which %s",
+  (_what, count, capacityBytes, expected) =>
+    withNodes(async (nodes) => {
+      const peers = [...(await nodes.peers(["n1", "n2", "n3"]))];
+      const disks = peers.map(() => new MemoryFileSystem());
+      const options = {
+        peers,
+        dataDir: "/d",
+        shards: 3,
+        minFreeBytes: MIN_FREE_BYTES,
+        shutdownTimeout: 0,
+      };
+      const running = await Promise.all(
+        peers.map(({ id }, at) =>
+          nodes.start({ ...options, nodeId: id, ports: { fileSystem: disks[at]! } }),
+        ),
+      );
+      const endpoints = running.map(({ address }) => address);
+      await using client = new TitanClient({ endpoints, timeoutMs: 60_000 });
+      await openAccounts(client);
+      await expect.poll(() => running.some(hasPrepared), WAIT).toBe(false);
+
+      for (const disk of disks.slice(0, count)) disk.capacityBytes = capacityBytes;
+      await expect.poll(() => running.filter(isShort).length, WAIT).toBe(count);
+      const path = nodes.dataDir("backup");
+      try {
+        expect(await backup(client, path)).toMatchObject({ stale: false, ...expected });
+        expect(await totalOf(readBackup(path))).toBe(TOTAL);
+      } finally {
+        for (const disk of disks) disk.capacityBytes = Infinity;
+      }
+    }),
+  180_000,
+);

@@ -6,8 +6,6 @@ import { TitanClient } from "@titan/client";
 import { backup, readBackup, restore } from "@titan/client/backup";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { TestCluster } from "../../src/testing/test-cluster.js";
-import { importSdk } from "../releases/install-release.mjs";
-import { testWith } from "../releases/release-test.js";
 import { ACCOUNTS, duringTransfers, openAccounts, TOTAL, totalOf } from "../support/accounts.js";
 import { keyOn, preparedIn, preparePuts } from "../support/half-done.js";
 
@@ -17,12 +15,9 @@ const directory = await mkdtemp(join(tmpdir(), "titan-backup-"));
 const at = (name: string) => join(directory, name);
 afterAll(() => rm(directory, { recursive: true }));
 
-const RELEASE = "2b353c36";
-const today = { TitanClient, backup };
-
-function connect(cluster: TestCluster, ids = cluster.nodes, release = today): TitanClient {
+function connect(cluster: TestCluster, ids = cluster.nodes): TitanClient {
   const endpoints = ids.map((id) => cluster.endpoint(id));
-  const client = new release.TitanClient({
+  const client = new TitanClient({
     endpoints,
     discovery: false,
     exactlyOnce: true,
@@ -41,38 +36,30 @@ function afterFirstShard(action: () => Promise<unknown>) {
 const double = (client: TitanClient) =>
   client.batch(ACCOUNTS.map((key) => ({ type: "put", key, value: "2000" })));
 
-testWith(RELEASE)(
-  "the total holds in concurrent and incremental backups under load, and after a restore",
-  async () => {
-    const released = await importSdk(RELEASE);
-    await using cluster = await TestCluster.start();
-    const [client, old] = [connect(cluster), connect(cluster, ["n2"], released)];
-    await openAccounts(client);
-    const chain: string[] = [];
-    await duringTransfers(client, async () => {
-      for (let round = 0; round < 4; round += 1) {
-        const [next, full] = [at(`chain-${round}`), at(`full-${round}`)];
-        await Promise.all([
-          backup(client, next, { base: chain.at(-1) }),
-          released.backup(old, full),
-        ]);
-        chain.push(next);
-        expect(await totalOf(readBackup(chain))).toBe(TOTAL);
-        expect(await totalOf(readBackup(full))).toBe(TOTAL);
-      }
-    });
+test("the total holds in concurrent and incremental backups under load, and after a restore", async () => {
+  await using cluster = await TestCluster.start();
+  const [client, other] = [connect(cluster), connect(cluster, ["n2"])];
+  await openAccounts(client);
+  const chain: string[] = [];
+  await duringTransfers(client, async () => {
+    for (let round = 0; round < 4; round += 1) {
+      const [next, full] = [at(`chain-${round}`), at(`full-${round}`)];
+      await Promise.all([backup(client, next, { base: chain.at(-1) }), backup(other, full)]);
+      chain.push(next);
+      expect(await totalOf(readBackup(chain))).toBe(TOTAL);
+      expect(await totalOf(readBackup(full))).toBe(TOTAL);
+    }
+  });
 
-    await using target = await TestCluster.start({ nodes: 1, shards: 3 });
-    const restored = connect(target);
-    expect(await restore(restored, chain)).toMatchObject({ keys: ACCOUNTS.length, warnings: [] });
-    expect([await totalOf(restored.entries()), preparedIn(target)]).toEqual([TOTAL, 0]);
-    await duringTransfers(restored, () => backup(restored, at("restored")));
-    expect(await totalOf(readBackup(at("restored")))).toBe(TOTAL);
-  },
-);
+  await using target = await TestCluster.start({ nodes: 1, shards: 3 });
+  const restored = connect(target);
+  expect(await restore(restored, chain)).toMatchObject({ keys: ACCOUNTS.length, warnings: [] });
+  expect([await totalOf(restored.entries()), preparedIn(target)]).toEqual([TOTAL, 0]);
+  await duringTransfers(restored, () => backup(restored, at("restored")));
+  expect(await totalOf(readBackup(at("restored")))).toBe(TOTAL);
+});
 
-testWith(RELEASE)("a released client continues from another replica's snapshot", async () => {
-  const released = await importSdk(RELEASE);
+test("a backup continues from another replica's snapshot", async () => {
   await using cluster = await TestCluster.start();
   const client = connect(cluster);
   await openAccounts(client);
@@ -81,48 +68,37 @@ testWith(RELEASE)("a released client continues from another replica's snapshot",
     await cluster.stop("n1");
     await cluster.start("n1");
   });
-  await released.backup(connect(cluster, ["n1"], released), at("spare"), options);
+  await backup(connect(cluster, ["n1"]), at("spare"), options);
   expect(await totalOf(readBackup(at("spare")))).toBe(TOTAL);
 });
 
-testWith(RELEASE)(
-  "lost snapshots are replaced only if no transaction has committed since",
-  async () => {
-    const released = await importSdk(RELEASE);
-    await using cluster = await TestCluster.start({ nodes: 1 });
-    const client = connect(cluster);
-    const onWarning = vi.fn<(message: string) => void>();
-    const losing = async (write: (client: TitanClient) => Promise<unknown>) => {
-      await openAccounts(client);
-      return afterFirstShard(async () => {
-        await write(client);
-        await cluster.stop("n1");
-        await cluster.start("n1");
-      });
-    };
-
-    await backup(client, at("plain"), {
-      ...(await losing(() => client.put(keyOn(cluster, 3), "0"))),
-      onWarning,
+test("lost snapshots are replaced only if no transaction has committed since", async () => {
+  await using cluster = await TestCluster.start({ nodes: 1 });
+  const client = connect(cluster);
+  const onWarning = vi.fn<(message: string) => void>();
+  const losing = async (write: (client: TitanClient) => Promise<unknown>) => {
+    await openAccounts(client);
+    return afterFirstShard(async () => {
+      await write(client);
+      await cluster.stop("n1");
+      await cluster.start("n1");
     });
-    expect([await totalOf(readBackup(at("plain"))), onWarning.mock.calls]).toEqual([TOTAL, []]);
+  };
 
-    await backup(client, at("again"), { ...(await losing(double)), onWarning });
-    expect(await totalOf(readBackup(at("again")))).toBe(2 * TOTAL);
-    expect(onWarning.mock.calls).toEqual([[expect.stringContaining("starts over")]]);
+  await backup(client, at("plain"), {
+    ...(await losing(() => client.put(keyOn(cluster, 3), "0"))),
+    onWarning,
+  });
+  expect([await totalOf(readBackup(at("plain"))), onWarning.mock.calls]).toEqual([TOTAL, []]);
 
-    await expect(
-      backup(client, new PassThrough().resume(), await losing(double)),
-    ).rejects.toMatchObject({ code: "BACKUP_SHARD_UNAVAILABLE" });
+  await backup(client, at("again"), { ...(await losing(double)), onWarning });
+  expect(await totalOf(readBackup(at("again")))).toBe(2 * TOTAL);
+  expect(onWarning.mock.calls).toEqual([[expect.stringContaining("starts over")]]);
 
-    const old = connect(cluster, ["n1"], released);
-    await expect(released.backup(old, at("old"), await losing(double))).rejects.toThrow(
-      "start a new backup",
-    );
-    await backup(client, at("old"), { resume: true });
-    expect(await totalOf(readBackup(at("old")))).toBe(2 * TOTAL);
-  },
-);
+  await expect(
+    backup(client, new PassThrough().resume(), await losing(double)),
+  ).rejects.toMatchObject({ code: "BACKUP_SHARD_UNAVAILABLE" });
+});
 
 test("a backup waits for the recovery of a half-applied transaction, and a stale one warns", async () => {
   await using cluster = await TestCluster.start({ nodes: 1 });
@@ -143,35 +119,7 @@ test("a backup waits for the recovery of a half-applied transaction, and a stale
   expect([onWarning.mock.calls, preparedIn(target)]).toEqual([[warning, warning], 0]);
 });
 
-testWith(RELEASE)(
-  "transactions resume after a backup's node and client die with the gate closed",
-  async () => {
-    const released = await importSdk(RELEASE);
-    await using cluster = await TestCluster.start();
-    const client = connect(cluster, ["n1"]);
-    await openAccounts(client);
-    await client.admin.pauseBalancer();
-    const keys = (prefix: string) =>
-      [keyOn(cluster, 0, prefix), keyOn(cluster, 1, prefix)] as const;
-    await preparePuts(cluster, keys("slow"), { patienceMs: 60_000 });
-    const abort = new AbortController();
-    const ended = released
-      .backup(connect(cluster, ["n3"], released), at("dead"), { signal: abort.signal })
-      .catch((error: unknown) => error);
-    let probes = 0;
-    await expect
-      .poll(() => preparePuts(cluster, keys(`${probes++}`)).catch(String), { timeout: 30_000 })
-      .toBe("Error: the prepare was gated");
-    abort.abort();
-    await cluster.crash("n3");
-    expect(await ended).toMatchObject({ code: "CLIENT_ABORTED" });
-
-    await double(client);
-    expect(await totalOf(client.entries({ prefix: "account/" }))).toBe(2 * TOTAL);
-  },
-);
-
-test("a node that refuses writes for lack of disk space can still be backed up", async () => {
+test("a node that refuses writes for lack of disk space is still backed up at one instant", async () => {
   await using cluster = await TestCluster.start({
     nodes: 1,
     shards: 2,
@@ -184,7 +132,7 @@ test("a node that refuses writes for lack of disk space can still be backed up",
     .toMatchObject({ reason: "DISK_FULL" });
   expect(await backup(client, at("full"))).toMatchObject({
     stale: false,
-    ordered: false,
+    ordered: true,
     shards: { length: 2 },
   });
 });

@@ -184,13 +184,6 @@ test("a snapshot of a single-shard cluster needs no write freeze", async () => {
   expect(freezes).toEqual([]);
 });
 
-test("below feature level 7, a snapshot is refused without contacting any shard", async () => {
-  const cluster = await CutWorld.start();
-  cluster.map = { ...cluster.map, featureLevel: 6 };
-  await expect(cluster.take(2)).rejects.toMatchObject({ code: "CLUSTER_STATE" });
-  expect(cluster.steps).toEqual([]);
-});
-
 test("a snapshot counts as current until a key changes or expires, and checking this writes no log entry", async () => {
   const cluster = await CutWorld.start();
   const { world } = cluster;

@@ -4,7 +4,6 @@ import { Snapshot } from "@titan/bitcask";
 import { prefixEnd } from "@titan/kv-common";
 import { TOKEN_SPACE, tokenOf } from "@titan/ring";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { KvError } from "../../src/model/kv/kv-error.js";
 import { layoutOf } from "../../src/model/map/shard-layout.js";
 import type { Cut } from "../../src/recovery/cuts/cuts.js";
 import type { ShardAnswer } from "../../src/shard/commands/command-codec.js";
@@ -144,12 +143,4 @@ test("a snapshot of one hash tag includes a transaction whose commit was decided
   const { cluster, tag, take } = await withTagOnShard1();
   await cluster.run(0, commit(await cluster.run(1, prepare([put(tag, "1")], { home: 0 })), 1));
   expect(await cluster.contents(await take(), 1)).toEqual({ [tag]: "1" });
-});
-
-test("a snapshot of one hash tag covers all shards if its shard's leader runs an older release", async () => {
-  const { cluster, take } = await withTagOnShard1();
-  const refusal = new KvError({ code: "NOT_IMPLEMENTED", message: "not served" });
-  cluster.intercept = (step, send) =>
-    step === "takeShardCut 1" ? Promise.reject(refusal) : send();
-  expect((await take()).shards).toHaveLength(2);
 });

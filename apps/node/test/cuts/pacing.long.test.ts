@@ -91,15 +91,6 @@ test("after an initial burst, back-to-back snapshots block a writer for only a t
   await cluster.world.settled(writing);
 });
 
-test("at feature level 7, snapshots are never reused, and throttling counts the whole write freeze", async () => {
-  const cluster = await CutWorld.start();
-  cluster.map = { ...cluster.map, featureLevel: 7 };
-  expect((await cluster.take()).id).not.toBe((await cluster.take()).id);
-  delayMarks(cluster, 70);
-  expect(await shareOf(cluster, 12)).toBeGreaterThan(0.2);
-  expect(await shareOf(cluster, 4)).toBeCloseTo(0.1, 2);
-});
-
 test("concurrent callers on all nodes share snapshots, and writes proceed between snapshots", async () => {
   const cluster = await CutWorld.start();
   const { clock } = cluster.world;

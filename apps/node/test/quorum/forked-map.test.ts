@@ -59,11 +59,10 @@ async function backUp(world: QuorumNodes, at: number, stale: boolean) {
     },
     router: { quorum: calls },
     clock: world.clock,
-    localPins: { shardCountOf: () => 1 },
   };
   const request = ReadPinRequest.fromPartial({
     keyspaceId: world.keyspace.number,
-    pin: { shard: 0 },
+    pin: { shard: 0, shardCount: 1 },
     quorum: { stale },
   });
   const { entries, unreadReplicas } = await readQuorumPage(deps, request, SCOPE);

@@ -25,9 +25,8 @@ async function readPin(world: QuorumNodes, pages: number): Promise<string[]> {
     view: { map: map.current, nodeNumber: 4, peers: { isReachable: () => true } },
     router: { quorum: calls },
     clock: world.clock,
-    localPins: { shardCountOf: () => 1 },
   };
-  const pin = { shard: 0, pinnedAtMs: 0 };
+  const pin = { shard: 0, shardCount: 1, pinnedAtMs: 0 };
   const request = {
     keyspaceId: world.keyspace.number,
     pin,

@@ -19,6 +19,7 @@ function restore(
   const versions = { count: 1, siblings };
   const entry = { key: Buffer.from("k"), value: new Uint8Array(0), revision: 0, versions };
   return restoreSiblings(parts, world.keyspace, [entry], SCOPE, {
+    onlyAbsent: false,
     r,
     admit: admission(map, check),
   });

@@ -1,9 +1,7 @@
 /** Counts through the SDK, on nodes that each have only some shards and take short steps. */
 import { TitanClient } from "@titan/client";
 import { openCollection } from "@titan/collections";
-import { COUNT, type Counting, type TransactionRange } from "@titan/kv-common";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { KvError } from "../../src/model/kv/kv-error.js";
 import { PeerNetwork } from "../../src/peer/peer-network.js";
 import { partsOf } from "../../src/wiring/running-node.js";
 import { RoutingRig } from "../splits/routing-rig.js";
@@ -53,9 +51,8 @@ test("counts are right during splits and transactions across shards, with a disk
   await check();
 });
 
-test("keys are counted on the nodes, a hash tag involves one shard, and an older peer's keys are scanned", async () => {
-  const { rig, db, spread, tagged } = await start("memory");
-  const send = Reflect.get(PeerNetwork.prototype, "call");
+test("keys are counted on the nodes, and a hash tag involves one shard", async () => {
+  const { rig, spread, tagged } = await start("memory");
   const calls = vi.spyOn(PeerNetwork.prototype, "call");
   const sent = (name: string): number =>
     calls.mock.calls.filter(([, call]) => call.name === name).length;
@@ -77,17 +74,8 @@ test("keys are counted on the nodes, a hash tag involves one shard, and an older
     };
     return snapshots.count({ id, range, limit: 0, maxWork: 10, cursor }, LIMITS);
   };
-  const { cursor } = (await step("a", Buffer.alloc(0)))!;
+  const { cursor } = await step("a", Buffer.alloc(0));
   await expect(step("z", cursor)).rejects.toMatchObject({ code: "FIELD_INVALID" });
   await expect(step("a", cursor.subarray(0, -1))).rejects.toMatchObject({ code: "FIELD_INVALID" });
-
-  calls.mockImplementation(function (this: PeerNetwork, to, call, request, scope) {
-    if (to === this.self || call.name !== "countSnapshot")
-      return send.call(this, to, call, request, scope);
-    return Promise.reject(new KvError({ code: "NOT_IMPLEMENTED", message: "not served" }));
-  });
-  const count = (range: TransactionRange) =>
-    db.transaction((tx) => (tx as Counting)[COUNT]!(range), { readOnly: true });
-  expect(await count({ prefix: "items" })).toBeUndefined();
   expect(await spread.count({ gte: 400 })).toBe(1100);
 });

@@ -44,7 +44,7 @@ test("old key versions never fail a write, and abort a backup only when the proc
       const { localPins } = partsOf(node).front.recovery;
       const pin = await localPins.pin(
         BACKUP_ID,
-        { kind: "gated", shard: 0, lastCommit: 0 },
+        { kind: "observed", shard: 0, lastCommit: 0 },
         LIMITS,
       );
       const [prefix, after] = [Uint8Array.of(), Uint8Array.of()];

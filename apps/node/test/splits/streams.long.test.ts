@@ -1,4 +1,4 @@
-/** Watches, mirrors, routing and backups across splits, with the SDK of every release. */
+/** Watches, mirrors, routing and backups across splits, also with the SDK of the last release. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { layoutOf } from "../../src/model/map/shard-layout.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { partsOf } from "../../src/wiring/running-node.js";
-import { importSdk } from "../releases/install-release.mjs";
+import { importSdk, lastRelease } from "../releases/install-release.mjs";
 import { testWith } from "../releases/release-test.js";
 import { duringTransfers, openAccounts, TOTAL, totalOf } from "../support/accounts.js";
 
@@ -25,17 +25,7 @@ afterAll(() => rm(directory, { recursive: true }));
 
 const today = { TitanClient, backup };
 
-const RELEASES = [
-  "e77ed7d",
-  "2b353c36",
-  "9eb556e5",
-  "9c69d673",
-  "2d6265e2",
-  "b4920257",
-  "06984175",
-  "aeb374e7",
-  "3d43de91e",
-];
+const RELEASE = lastRelease();
 const KEYS = Array.from({ length: 48 }, (_, number) => `key/${String(number).padStart(2, "0")}`);
 
 function start(nodes = 3): Promise<TestCluster> {
@@ -96,13 +86,11 @@ async function valuesOf(watch: ReturnType<TitanClient["watch"]>, keys = KEYS.len
   return [...values.values()];
 }
 
-testWith(...RELEASES)(
-  "live and resumed watches of every release see each change of a key once and in order",
+testWith(RELEASE)(
+  "live and resumed watches of both releases see each change of a key once and in order",
   async () => {
     await using cluster = await start();
-    const clients = [today, ...(await Promise.all(RELEASES.map(importSdk)))].map((sdk) =>
-      connect(cluster, sdk),
-    );
+    const clients = [today, await importSdk(RELEASE)].map((sdk) => connect(cluster, sdk));
     const [client = connect(cluster)] = clients;
     const watches = clients.map((one) => one.watch({ prefix: "key/" }));
     const single = KEYS.slice(0, 8).map((key) => client.watch({ key }));
@@ -126,12 +114,12 @@ testWith(...RELEASES)(
   },
 );
 
-testWith("9eb556e5")(
+testWith(RELEASE)(
   "mirrors stay current, and entries and locations name the shard that has the key",
   async () => {
-    const third = await importSdk("9eb556e5");
+    const released = await importSdk(RELEASE);
     await using cluster = await start();
-    const [client, old] = [connect(cluster), connect(cluster, third)];
+    const [client, old] = [connect(cluster), connect(cluster, released)];
     await putAll(client, "before");
     const whole = await Promise.all([client, old].map((one) => one.mirror({ prefix: "key/" })));
     const single = await Promise.all(
@@ -204,10 +192,10 @@ function linesOf(keyspaces: readonly string[], value: string): string[] {
   return keyspaces.flatMap((keyspace) => KEYS.map((key) => `${keyspace}:${key}=${value}`));
 }
 
-testWith("9eb556e5")(
+testWith(RELEASE)(
   "a backup has every key once when its shards split while it is copied",
   async () => {
-    const third = await importSdk("9eb556e5");
+    const released = await importSdk(RELEASE);
     await using cluster = await start();
     const client = connect(cluster);
     await client.admin.createKeyspace("loose", { quorum: true });
@@ -217,9 +205,9 @@ testWith("9eb556e5")(
     let count = 1;
     for (const [sdk, stale] of [
       [today, false],
-      [third, false],
+      [released, false],
       [today, true],
-      [third, true],
+      [released, true],
     ] as const) {
       await cluster.caughtUp();
       const [path, before] = [at(`copied-${count}`), count];
@@ -232,29 +220,26 @@ testWith("9eb556e5")(
   },
 );
 
-testWith("9eb556e5")(
-  "an interrupted backup resumes after a split, and an earlier release starts it over",
-  async () => {
-    const third = await importSdk("9eb556e5");
-    await using cluster = await TestCluster.start({ nodes: 1, shards: 2, waitTimeoutMs: WAIT_MS });
-    await putAll(connect(cluster), "v");
-    let count = 2;
-    for (const [sdk, stale] of [
-      [today, false],
-      [today, true],
-      [third, false],
-      [third, true],
-    ] as const) {
-      const [client, path, before] = [connect(cluster, sdk), at(`resumed-${count}`), count];
-      const onProgress = () => Promise.reject(new Error("interrupted"));
-      await expect(sdk.backup(client, path, { stale, onProgress })).rejects.toThrow("interrupted");
-      await grow(cluster, (count += 1));
-      const manifest = await sdk.backup(client, path, { stale, resume: true });
-      expect(manifest.shards).toHaveLength(sdk === today ? before : count);
-      expect(await contentsOf(path)).toEqual(linesOf(["default"], "v"));
-    }
-  },
-);
+testWith(RELEASE)("an interrupted backup resumes after a split", async () => {
+  const released = await importSdk(RELEASE);
+  await using cluster = await TestCluster.start({ nodes: 1, shards: 2, waitTimeoutMs: WAIT_MS });
+  await putAll(connect(cluster), "v");
+  let count = 2;
+  for (const [sdk, stale] of [
+    [today, false],
+    [today, true],
+    [released, false],
+    [released, true],
+  ] as const) {
+    const [client, path, before] = [connect(cluster, sdk), at(`resumed-${count}`), count];
+    const onProgress = () => Promise.reject(new Error("interrupted"));
+    await expect(sdk.backup(client, path, { stale, onProgress })).rejects.toThrow("interrupted");
+    await grow(cluster, (count += 1));
+    const manifest = await sdk.backup(client, path, { stale, resume: true });
+    expect(manifest.shards).toHaveLength(before);
+    expect(await contentsOf(path)).toEqual(linesOf(["default"], "v"));
+  }
+});
 
 /** Answers the client's next request for the map as a node would that knows `count` shards. */
 function outdateNextMap(client: TitanClient, count = 1): void {
@@ -272,12 +257,12 @@ function outdateNextMap(client: TitanClient, count = 1): void {
   });
 }
 
-testWith("9eb556e5")("a backup omits no shard when it resumes with an outdated map", async () => {
-  const third = await importSdk("9eb556e5");
+testWith(RELEASE)("a backup omits no shard when it resumes with an outdated map", async () => {
+  const released = await importSdk(RELEASE);
   await using cluster = await start(1);
   await putAll(connect(cluster), "v");
   await grow(cluster, 2);
-  for (const [index, sdk] of [today, third].entries()) {
+  for (const [index, sdk] of [today, released].entries()) {
     for (const stale of [false, true]) {
       const [client, path] = [connect(cluster, sdk), at(`outdated-${index}-${stale}`)];
       const onProgress = () => Promise.reject(new Error("interrupted"));
@@ -289,57 +274,40 @@ testWith("9eb556e5")("a backup omits no shard when it resumes with an outdated m
   }
 });
 
-testWith("9eb556e5")(
-  "an earlier release streams a whole backup when shards have split since it read the map",
-  async () => {
-    const third = await importSdk("9eb556e5");
-    await using cluster = await start();
-    const client = connect(cluster);
-    await client.admin.createKeyspace("loose", { quorum: true });
-    await cluster.settled();
-    await putAll(client, "old");
-    await Promise.all(KEYS.map((key) => client.keyspace("loose").put(key, "v")));
-    const base = at("before-merged");
-    await third.backup(connect(cluster, third), base);
-    await grow(cluster, 5);
-    await putAll(client, "v");
-    await cluster.caughtUp();
-    const all = linesOf(["default", "loose"], "v");
-    for (const [count, stale, isIncremental] of [
-      [1, false, false],
-      [1, true, false],
-      [2, false, true],
-      [4, true, true],
-    ] as const) {
-      const [old, stream] = [connect(cluster, third), new PassThrough()];
-      const streamed = buffer(stream);
-      outdateNextMap(old, count);
-      const manifest = await third.backup(old, stream, { stale, ...(isIncremental && { base }) });
-      stream.end();
-      expect(manifest.shards).toHaveLength(count);
-      const source = PassThrough.from([await streamed]);
-      expect(await contentsOf(isIncremental ? [base, source] : source)).toEqual(all);
-    }
+test("a backup has all shards when some have split since its client read the map", async () => {
+  await using cluster = await start();
+  const client = connect(cluster);
+  await client.admin.createKeyspace("loose", { quorum: true });
+  await cluster.settled();
+  await putAll(client, "old");
+  await Promise.all(KEYS.map((key) => client.keyspace("loose").put(key, "v")));
+  const base = at("before-splits");
+  await backup(client, base);
+  await grow(cluster, 5);
+  await putAll(client, "v");
+  await cluster.caughtUp();
+  for (const [count, stale, isIncremental] of [
+    [1, false, false],
+    [1, true, false],
+    [2, false, true],
+    [4, true, true],
+  ] as const) {
+    const stream = new PassThrough();
+    const streamed = buffer(stream);
+    outdateNextMap(client, count);
+    const manifest = await backup(client, stream, { stale, ...(isIncremental && { base }) });
+    stream.end();
+    expect(manifest.shards).toHaveLength(5);
+    const source = PassThrough.from([await streamed]);
+    const contents = await contentsOf(isIncremental ? [base, source] : source);
+    expect(contents).toEqual(linesOf(["default", "loose"], "v"));
+  }
+});
 
-    // A merged backup serves as a base, also for a client whose map is outdated again.
-    const [old, chain] = [connect(cluster, third), [at("merged"), at("after-merged")]] as const;
-    outdateNextMap(old, 2);
-    await third.backup(old, chain[0]);
-    await putAll(client, "new");
-    outdateNextMap(old, 2);
-    await third.backup(old, chain[1], { base: chain[0] });
-    expect(await contentsOf(chain)).toEqual([
-      ...linesOf(["default"], "new"),
-      ...linesOf(["loose"], "v"),
-    ]);
-  },
-);
-
-testWith("2b353c36", "9eb556e5")(
+testWith(RELEASE)(
   "backups during splits and transfers are consistent, and restore into a cluster that splits",
   async () => {
-    const second = await importSdk("2b353c36");
-    const third = await importSdk("9eb556e5");
+    const released = await importSdk(RELEASE);
     await using cluster = await start();
     const client = new TitanClient({
       endpoints: [cluster.endpoint("n2")],
@@ -348,7 +316,7 @@ testWith("2b353c36", "9eb556e5")(
     });
     onTestFinished(() => client.close());
     await openAccounts(client);
-    const old = connect(cluster, third);
+    const old = connect(cluster, released);
     const chain: string[] = [];
     const state = { isGrown: false };
     const backUp = async (): Promise<void> => {
@@ -360,7 +328,7 @@ testWith("2b353c36", "9eb556e5")(
         await Promise.all([
           backup(client, next, { base: chain.at(-1) }),
           backup(client, stream),
-          third.backup(old, oldStream),
+          released.backup(old, oldStream),
         ]);
         stream.end();
         oldStream.end();
@@ -373,8 +341,6 @@ testWith("2b353c36", "9eb556e5")(
     await duringTransfers(client, () =>
       Promise.all([backUp(), grow(cluster, 8).finally(() => (state.isGrown = true))]),
     );
-    await second.backup(connect(cluster, second), at("second"));
-    expect(await totalOf(readBackup(at("second")))).toBe(TOTAL);
 
     await using target = await start(1);
     const restored = connect(target);

@@ -31,7 +31,7 @@ const callsSchema = z.object({
 const activitySchema = z.object({
   /** A `GetStatusResponse` in base64. */
   status: z.string(),
-  minFreeBytes: z.number().optional(),
+  minFreeBytes: z.number(),
   compresses: z.boolean().optional(),
   reads: callsSchema,
   writes: callsSchema,

@@ -62,7 +62,6 @@ export function cutSteps({ cut, part }: CutRequest): PinSteps {
       const { nowMs, latestChange } = replica.cuts.describe(part);
       return { view, revision, lastCommit: 0, keys, nowMs, logMs, latestChange };
     },
-    // With `unrecorded`, a client of release 0.2.0 starts over instead of resuming with gates.
-    describe: ({ latestChange }) => ({ cut, latestChange, unrecorded: true }),
+    describe: ({ latestChange }) => ({ cut, latestChange }),
   };
 }

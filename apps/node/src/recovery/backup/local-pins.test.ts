@@ -26,9 +26,9 @@ test("snapshots are bounded, and released when their shard is done or their leas
     },
   });
   const clock = { schedule, wallMs: () => 0, monotonicMs: () => 0 } as unknown as Clock;
-  const pins = new LocalPins({ self: 1, clock, replica, map: () => ({ shards: [] }) });
+  const pins = new LocalPins({ self: 1, clock, replica });
   const pin = (id: number) =>
-    pins.pin(String(id), { kind: "gated", shard: 0, lastCommit: 0 }, { timeoutMs: 1 });
+    pins.pin(String(id), { kind: "observed", shard: 0, lastCommit: 0 }, { timeoutMs: 1 });
   const open = () => views.filter(({ isOpen }) => isOpen).length;
 
   for (let id = 0; id < 16; id += 1) await pin(id);
@@ -61,9 +61,9 @@ test("a retry that pins a later snapshot leaves the earlier snapshot readable", 
     wallMs: () => lastCommit,
     monotonicMs: () => 0,
   } as unknown as Clock;
-  const pins = new LocalPins({ self: 1, clock, replica, map: () => ({ shards: [] }) });
+  const pins = new LocalPins({ self: 1, clock, replica });
   const pinAt = (cut: number) =>
-    pins.pin("id", { kind: "gated", shard: 0, lastCommit: cut }, { timeoutMs: 1 });
+    pins.pin("id", { kind: "observed", shard: 0, lastCommit: cut }, { timeoutMs: 1 });
 
   const pin = await pinAt(5);
   lastCommit = 9;
@@ -94,7 +94,7 @@ test("a stale backup's snapshot covers exactly its key range, whether or not the
     wallMs: () => 0,
     monotonicMs: () => 0,
   } as unknown as Clock;
-  const pins = new LocalPins({ self: 1, clock, replica, map: () => ({ shards: [] }) });
+  const pins = new LocalPins({ self: 1, clock, replica });
   const lowerHalf = decodePinRequest({
     backupId: "",
     shards: [{ shard: 0, shardCount: 2, endToken: "8000000000000000" }],

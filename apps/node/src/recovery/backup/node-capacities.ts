@@ -11,20 +11,16 @@ const MAX_WAIT_MS = 5_000;
 /** Every backup waits for the disk check, but for at most half of this time. */
 const DISK_CHECK_MS = 2_000;
 
-/**
- * Asks every node for its capacity, and omits those that do not answer.
- * @param ownMinFreeBytes is assumed for a node whose release does not report its setting
- */
+/** Asks every node for its capacity, and omits those that do not answer. */
 export async function nodeCapacities(
   { map, calls }: Parts,
-  ownMinFreeBytes: number,
   timeoutMs: number,
 ): Promise<NodeCapacity[]> {
   const scope = { timeoutMs: Math.min(MAX_WAIT_MS, timeoutMs / 2) };
   const answers = await Promise.allSettled(
     presentNodes(map.current).map(async ({ number }): Promise<NodeCapacity> => {
       const activity = await calls.call(number, ACTIVITY, undefined, scope);
-      const { status, minFreeBytes = ownMinFreeBytes, compresses } = activity;
+      const { status, minFreeBytes, compresses } = activity;
       return {
         node: number,
         status: GetStatusResponse.decode(Buffer.from(status, "base64")),
@@ -37,8 +33,8 @@ export async function nodeCapacities(
 }
 
 /** Whether so many nodes are below `--min-free-bytes` that a shard may have no majority with room. */
-export async function areDisksFull(parts: Parts, ownMinFreeBytes: number): Promise<boolean> {
-  const nodes = await nodeCapacities(parts, ownMinFreeBytes, DISK_CHECK_MS);
+export async function areDisksFull(parts: Parts): Promise<boolean> {
+  const nodes = await nodeCapacities(parts, DISK_CHECK_MS);
   const full = nodes.filter(
     ({ status, minFreeBytes }) => (status?.store?.diskFreeBytes ?? Infinity) < minFreeBytes,
   );

@@ -5,7 +5,6 @@ import { toKvError } from "../../model/kv/engine-failure.js";
 import { invalidField, KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import { isSnapshotLost } from "../../model/kv/snapshot-id.js";
 import { holdersOf } from "../../model/map/cluster-map.js";
-import { layoutOf } from "../../model/map/shard-layout.js";
 import type { Deadline, RequestScope } from "../../model/request-scope.js";
 import type { Timers } from "../../model/waiting.js";
 import { type PeerCall, peerCall, protobuf } from "../../peer/peer-call.js";
@@ -17,9 +16,6 @@ export interface PinJob {
   readonly clock: Timers;
   readonly request: PinShardsRequest;
   readonly deadline: Deadline;
-  /** Renews and lists the pins that the backup already has on the reachable nodes. */
-  earlierPins(): Promise<ShardPin[]>;
-  areDisksFull(): Promise<boolean>;
 }
 
 type PinCall = PeerCall<PinShardsRequest, ShardPin>;
@@ -43,8 +39,7 @@ export function pinOn(
   shard: ShardToPin,
   scope: RequestScope,
 ): Promise<ShardPin> {
-  const wanted = needsMerging(request) ? { ...shard, merge: true } : shard;
-  return view.peers.call(node, PIN_SHARD, { ...request, shards: [wanted] }, scope);
+  return view.peers.call(node, PIN_SHARD, { ...request, shards: [shard] }, scope);
 }
 
 /**
@@ -64,29 +59,10 @@ export function rankHolders(view: ClusterView, shard: number, avoidNode: number)
 }
 
 /**
- * Throws if the client's shard count differs from `count`. A backup that resumed with the count of
- * an outdated map would omit the newer shards.
- */
-export function checkCount({ view, request }: PinJob, count: number): void {
-  const { allShards, shards, shardCount } = request;
-  if (allShards === true || count === layoutOf(view.map).foundingCount) return;
-  const known = shardCount ?? Math.max(...shards.map(({ shard }) => shard + 1));
-  if (known !== count) throw shardsChanged();
-}
-
-/**
  * Returns the shard's reachable holders, best first. If none is reachable, it returns one anyway.
  */
 export function reachableHolders(view: ClusterView, shard: number): number[] {
   return rankHolders(view, shard, 0).filter((node, at) => at === 0 || view.peers.isReachable(node));
-}
-
-/**
- * Whether the client is of an earlier release that cannot add shards to a backup, and so needs
- * merged pins.
- */
-export function needsMerging({ allShards, shardCount }: PinShardsRequest): boolean {
-  return allShards !== true && shardCount === undefined;
 }
 
 /** The most informative of the replicas' errors. @throws any unexpected one */
@@ -95,11 +71,9 @@ export function pinFailure(shard: number, errors: readonly unknown[]): KvError {
     if (error instanceof KvError) return error;
     throw error;
   });
-  const cause =
-    known.find(isSnapshotLost) ?? known.find(({ code }) => code !== "NOT_IMPLEMENTED") ?? known[0];
+  const cause = known.find(isSnapshotLost) ?? known[0];
   const { code = "NO_LEADER", metadata = {} } = cause ?? {};
-  const why = code === "NOT_IMPLEMENTED" ? "upgrade the nodes that host it" : cause?.message;
-  const message = `shard ${shard} cannot be backed up: ${why}`;
+  const message = `shard ${shard} cannot be backed up: ${cause?.message}`;
   return new KvError({ code, message, metadata }, { cause });
 }
 

@@ -3,7 +3,7 @@
  * fields of `ShardToPin` select its kind:
  * - "cut": the view that belongs to a state of all shards at one instant (`cut-pins.ts`).
  * - "stale": whatever the replica has now, without asking a majority (`stale-pins.ts`).
- * - "gated": a view between transactions, by the older protocol (`gated-pins.ts`).
+ * - "observed": a view with a given last transaction, for full disks (`observed-pins.ts`).
  * - "probe": only a report on the shard's transactions, with no view kept.
  */
 
@@ -18,15 +18,18 @@ export const MARK_TO_PIN = struct({ cut: text, part: SHARD_CUT });
 
 export type CutRequest = PinTarget & { readonly kind: "cut" } & ValueOf<typeof MARK_TO_PIN>;
 export type StaleRequest = PinTarget & { readonly kind: "stale"; readonly endToken?: bigint };
-export type GatedRequest = PinTarget & { readonly kind: "gated"; readonly lastCommit: number };
+export type ObservedRequest = PinTarget & {
+  readonly kind: "observed";
+  readonly lastCommit: number;
+};
 type ProbeRequest = PinTarget & { readonly kind: "probe" };
-export type PinRequest = CutRequest | StaleRequest | GatedRequest | ProbeRequest;
+export type PinRequest = CutRequest | StaleRequest | ObservedRequest | ProbeRequest;
 
 export function decodePinRequest({ shards, stale }: PinShardsRequest): PinRequest {
   const { probe, mark, endToken, lastCommit = 0, ...target } = shards[0] ?? { shard: 0 };
   if (probe === true) return { kind: "probe", ...target };
   if (mark !== undefined) return { kind: "cut", ...target, ...decode(MARK_TO_PIN, mark) };
-  if (!stale) return { kind: "gated", ...target, lastCommit };
+  if (!stale) return { kind: "observed", ...target, lastCommit };
   if (endToken === undefined) return { kind: "stale", ...target };
   return { kind: "stale", ...target, endToken: parseToken(endToken) };
 }

@@ -14,7 +14,7 @@ import { joined } from "../../routing/growing-fetches.js";
 import type { Router } from "../../routing/router.js";
 import { behind, toShardRange } from "../../routing/scan-range.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
-import { type LocalPins, lostPin, NOT_HELD, PAGE_BYTES } from "./local-pins.js";
+import { PAGE_BYTES } from "./local-pins.js";
 
 const PAGE = { maxKeys: 1024, maxBytes: PAGE_BYTES, keysOnly: false };
 const CONCURRENT_WRITES = 256;
@@ -25,7 +25,6 @@ interface ReaderDeps {
   readonly view: Pick<ClusterView, "map" | "peers" | "nodeNumber" | "isMapForked">;
   readonly router: Pick<Router, "quorum">;
   readonly clock: Pick<Cluster["clock"], "wallMs">;
-  readonly localPins: Pick<LocalPins, "shardCountOf">;
 }
 
 /** The memory that a page takes: each replica sends its own copy, and the response is another. */
@@ -55,20 +54,17 @@ export async function readQuorumPage(
   scope: RequestScope,
   forked: ReadonlySet<number> = new Set(),
 ): Promise<ReadPinResponse> {
-  const { router, clock, localPins } = deps;
+  const { router, clock } = deps;
   const { map, peers, nodeNumber } = deps.view;
   const { keyspaceId, pin, prefix, after, quorum } = request;
   const keyspace = keyspaceOf(map, keyspaceId);
-  const pinned = localPins.shardCountOf(request);
-  const shardCount = pinned ?? map.shards.length;
+  if (pin?.shardCount === undefined || pin.shard >= pin.shardCount)
+    throw invalidField("pin", "does not name a shard");
+  const { shard, shardCount } = pin;
   if (shardCount > map.shards.length) {
     throw new KvError({ code: "NOT_SERVING", message: "the node does not know all shards yet" });
   }
-  if (pin === undefined || pin.shard >= shardCount)
-    throw invalidField("pin", "does not name a shard");
-  const { shard } = pin;
   const layout = layoutOf(map);
-  if (pinned === undefined && layout.generationOf(shard) > 0) return lostPin(NOT_HELD);
   const whole = toShardRange({ ...FORWARD, keyspace: keyspaceId, prefix });
   const range = whole && after.length > 0 ? behind(whole, after) : whole;
   if (range === undefined) return { entries: [], more: false, lost: "" };
@@ -133,11 +129,11 @@ function keyspaceOf(map: ClusterMap, id: number): MapKeyspace {
 
 interface Restoring {
   /** Whether existing keys are left unchanged. A concurrent write becomes a sibling. */
-  readonly onlyAbsent?: boolean;
-  /** How many replicas' values a write replaces. @default "quorum" */
-  readonly r?: "quorum" | "all";
+  readonly onlyAbsent: boolean;
+  /** How many replicas' values a write replaces. */
+  readonly r: "quorum" | "all";
   /** Checks that the restore has not been superseded, and returns the map epoch of that check. */
-  readonly admit?: () => Promise<number>;
+  readonly admit: () => Promise<number>;
 }
 
 /**
@@ -150,7 +146,7 @@ export async function restoreSiblings(
   keyspace: MapKeyspace,
   entries: readonly KeyValue[],
   scope: RequestScope,
-  { onlyAbsent = false, r = "quorum", admit }: Restoring = {},
+  { onlyAbsent, r, admit }: Restoring,
 ): Promise<number> {
   const { router, map, clock, clusterClock } = parts;
   const { w: usual = 1 } = keyspace.quorum ?? {};
@@ -166,7 +162,7 @@ export async function restoreSiblings(
     const values = (versions?.siblings ?? []).map(({ value, writtenAtMs, ttlMs }) => {
       return { value, writtenAtMs, expiresAtMs: ttlMs === undefined ? undefined : nowMs + ttlMs };
     });
-    const admittedAt = await admit?.();
+    const admittedAt = await admit();
     const current = onlyAbsent ? await router.quorum.get(strict, key, {}, scope) : undefined;
     if (current?.siblings.length) kept += 1;
     else

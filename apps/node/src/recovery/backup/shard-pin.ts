@@ -2,7 +2,6 @@
 
 import type { Clock } from "@titan/platform";
 import type { ShardPin, ShardToPin } from "@titan/proto";
-import type { ClusterMap } from "../../model/map/cluster-map.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import { replicaOf } from "../../routing/shard-access.js";
 import { decodeCommand } from "../../shard/commands/command-codec.js";
@@ -11,7 +10,6 @@ import type { Freshness } from "../../shard/shard-replica.js";
 import { readShardHead } from "../../shard/state/system-keys.js";
 import { lastCommitOf } from "../../shard/state/transaction-records.js";
 import type { StoreView } from "../../shard/store/shard-store.js";
-import { childrenToMerge, merged } from "./merged-pin.js";
 import { shardsChanged } from "./pin-calls.js";
 
 type Replica = Pick<OpenShardReplica, "pin" | "status"> & Partial<OpenShardReplica>;
@@ -20,10 +18,9 @@ export interface PinSource {
   readonly self: number;
   readonly clock: Clock;
   readonly replica: (shard: number) => Replica | undefined;
-  readonly map: () => Pick<ClusterMap, "shards">;
 }
 
-export type PinTarget = Pick<ShardToPin, "shard" | "shardCount" | "merge">;
+export type PinTarget = Pick<ShardToPin, "shard" | "shardCount">;
 
 /** The steps that differ between the kinds of pin. They run on the node that keeps the pin. */
 export interface PinSteps {
@@ -34,14 +31,11 @@ export interface PinSteps {
   describe(snapshot: ShardSnapshot): Partial<ShardPin> & { endToken?: bigint | undefined };
 }
 
-export type PinView = Pick<StoreView, "entriesSync" | "isOpen" | "release">;
+type PinView = Pick<StoreView, "entriesSync" | "isOpen" | "release">;
 
 export interface ShardSnapshot {
   readonly view: PinView;
-  /**
-   * Set if the view comes from a single replica. `store.view` also includes the shard's internal
-   * records.
-   */
+  /** The store's view, with the shard's internal records. Unset if `view` has an overlay. */
   readonly store?: { readonly view: StoreView; readonly committedAtPin: number } | undefined;
   readonly revision: number;
   readonly lastCommit: number;
@@ -55,17 +49,12 @@ export interface ShardSnapshot {
    * a split.
    */
   readonly end?: bigint | undefined;
-  /** Set if the view also covers shards that were split off: the revision of the first such split. */
-  readonly splitRevision?: number;
-  /**
-   * Returns false if the log shows that no cut was taken at a revision. Merged snapshots and those
-   * of a cut do not have it.
-   */
+  /** Returns false if the log shows that no cut was taken at a revision. Unset for a cut. */
   readonly mayBeCut?: (revision: number) => boolean;
   readonly latestChange?: ShardPin["latestChange"];
 }
 
-/** @throws KvError those of a read; `CLUSTER_STATE` if the shard has split and cannot be merged */
+/** @throws KvError those of a read; `CLUSTER_STATE` if the shard has split since `shardCount` */
 export async function pinShard(
   source: PinSource,
   wanted: PinTarget,
@@ -75,11 +64,11 @@ export async function pinShard(
   const { shard, shardCount = 1 } = wanted;
   const replica = replicaOf(source, shard);
   const { view, nowMs, layout } = await replica.pin(freshness, scope);
-  const children: ShardSnapshot[] = [];
   try {
+    if (layout !== undefined && layout.generation >= shardCount) throw shardsChanged();
     const head = readShardHead(view);
     const { keys, commitIndex } = replica.status();
-    const own: ShardSnapshot = {
+    return {
       view,
       store: { view, committedAtPin: commitIndex },
       revision: head.index + (head.revisionOffset ?? 0),
@@ -94,17 +83,8 @@ export async function pinShard(
         return !last || (last.index === index && decodeCommand(last.data).body.type === "mark");
       },
     };
-    if (layout === undefined || layout.generation < shardCount) return own;
-    const newer = childrenToMerge(source.map(), wanted, layout.generation);
-    for (const [child, firstRevision] of newer) {
-      const snapshot = await pinShard(source, { ...wanted, shard: child }, freshness, scope);
-      children.push(snapshot);
-      // A replica that is still waiting for its data must not be mistaken for an empty shard.
-      if (snapshot.revision < firstRevision) throw shardsChanged();
-    }
-    return merged([own, ...children], Math.min(...newer.values()));
   } catch (error) {
-    for (const one of [{ view }, ...children]) one.view.release();
+    view.release();
     throw error;
   }
 }

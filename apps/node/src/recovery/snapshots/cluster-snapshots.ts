@@ -211,8 +211,8 @@ export class ClusterSnapshots {
     });
   }
 
-  /** One step of a count. @returns undefined if a peer is too old to count */
-  async count(request: CountRequest, scope: RequestScope): Promise<SnapshotCount | undefined> {
+  /** One step of a count. */
+  async count(request: CountRequest, scope: RequestScope): Promise<SnapshotCount> {
     const { id, range } = request;
     const layout = await this.#layoutOf(id, scope);
     const shards = shardsOfRange(layout, { prefix: NOTHING, start: range.from, end: range.to });

@@ -7,7 +7,7 @@ import { isWithin } from "@titan/kv-common";
 import { MalformedBytes } from "@titan/platform";
 import type { SnapshotCount, SnapshotCountRequest } from "@titan/proto";
 import { traced } from "../../model/call-trace.js";
-import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import { invalidField, type KvError } from "../../model/kv/kv-error.js";
 import {
   decode,
   encode,
@@ -88,33 +88,26 @@ export function serveCounts(
 /**
  * Does the next step of a count.
  * @param shards those that can have keys of the range
- * @returns undefined if a peer is too old to count
  */
 export async function countShards(
   deps: { readonly view: ClusterView; readonly clock: Timers },
   request: CountRequest,
   shards: readonly number[],
   scope: RequestScope,
-): Promise<SnapshotCount | undefined> {
+): Promise<SnapshotCount> {
   const { id, range } = request;
   const limit = request.limit || Infinity;
   const before = progressOf(request, shards);
   const maxWork = Math.min(request.maxWork, Math.max(MIN_WORK, limit - before.count));
   const wanted = before.unfinished.map(({ shard }) => shard);
-  let parts: Progress[];
-  try {
-    parts = await withFailover(deps, wanted, scope, (plan, onNode) => {
-      const countOn = ([node, held]: readonly [number, readonly number[]]): Promise<Progress> => {
-        const unfinished = before.unfinished.filter(({ shard }) => held.includes(shard));
-        const call = { id, range, maxWork, unfinished };
-        return onNode(node, (left) => deps.view.peers.call(node, COUNT_SNAPSHOT, call, left));
-      };
-      return Promise.all([...plan].map(countOn));
-    });
-  } catch (error) {
-    if (error instanceof KvError && error.code === "NOT_IMPLEMENTED") return undefined;
-    throw error;
-  }
+  const parts = await withFailover(deps, wanted, scope, (plan, onNode) => {
+    const countOn = ([node, held]: readonly [number, readonly number[]]): Promise<Progress> => {
+      const unfinished = before.unfinished.filter(({ shard }) => held.includes(shard));
+      const call = { id, range, maxWork, unfinished };
+      return onNode(node, (left) => deps.view.peers.call(node, COUNT_SNAPSHOT, call, left));
+    };
+    return Promise.all([...plan].map(countOn));
+  });
   const count = parts.reduce((sum, part) => sum + part.count, before.count);
   const unfinished = parts.flatMap((part) => part.unfinished);
   if (!Number.isSafeInteger(count)) throw foreignCursor();

@@ -119,7 +119,7 @@ async function describe(parts: Parts, { withNodes }: GetStandbyRequest) {
   const progress = await readProgress(router, ADMIN_CHANGE);
   const { term, holder } = standby;
   const status = toStatus(standby, progress, clusterClock.nowMs());
-  const nodes = withNodes === true ? await nodeCapacities(parts, 0, ADMIN_CHANGE.timeoutMs) : [];
+  const nodes = withNodes === true ? await nodeCapacities(parts, ADMIN_CHANGE.timeoutMs) : [];
   const keyspaces = own.map(({ name, number }) => ({ name, id: standby.sources[number] ?? 0 }));
   const wallMs = Math.floor(clock.wallMs());
   const sources = withNodes === true ? { keyspaces } : undefined;
@@ -130,9 +130,6 @@ async function claim(parts: Parts, { term, holder, promoting }: ClaimStandbyRequ
   if (term < 1) throw invalidField("term", "must be at least 1");
   if (holder.length > MAX_HOLDER_LENGTH)
     throw invalidField("holder", `has at most ${MAX_HOLDER_LENGTH} characters`);
-  // On a cluster that is not a standby, fail before proposing the command, which its older nodes
-  // may not know.
-  if (parts.map.current.standby === undefined) await requireTerm(parts, term, ADMIN_CHANGE);
   await changeEverywhere(parts, { type: "claim-standby", term, holder, isPromoting: promoting });
   await fence(parts, term, 0);
   return { progress: await readProgress(parts.router, ADMIN_CHANGE) };

@@ -32,7 +32,10 @@ export interface ShardPin {
   stale?:
     | boolean
     | undefined;
-  /** Set if the backup's cut was not written. A lost pin then cannot be replaced. */
+  /**
+   * Set if the disks had no room for a cut. Such pins are not of one instant, and a backup that loses
+   * one starts over.
+   */
   unrecorded?:
     | boolean
     | undefined;
@@ -72,7 +75,7 @@ export interface ShardToPin {
   lastCommit?:
     | number
     | undefined;
-  /** Between nodes, from feature level 7: reports the shard's state, and keeps no snapshot. */
+  /** Between nodes: reports the shard's state, and keeps no snapshot. */
   probe?:
     | boolean
     | undefined;
@@ -84,15 +87,11 @@ export interface ShardToPin {
   endToken?:
     | string
     | undefined;
-  /** Between nodes: the pin also covers what the shard has given to shards from `shard_count` on. */
-  merge?:
-    | boolean
-    | undefined;
-  /** Between nodes, from feature level 8: the cut whose view is pinned (docs/formats/peer-calls.md). */
+  /** Between nodes: the cut whose view is pinned (docs/formats/peer-calls.md). */
   mark?: Uint8Array | undefined;
 }
 
-/** The shards to pin. A replica that is already pinned for this backup keeps its pin. */
+/** The shards to pin. With `stale`, a replica that is already pinned for this backup keeps its pin. */
 export interface PinShardsRequest {
   /** 32 random hex digits that the client chooses. */
   backupId: string;
@@ -102,7 +101,7 @@ export interface PinShardsRequest {
   stale: boolean;
   /** A node to use only if no other will do, or 0. */
   avoidNode: number;
-  /** Accepts `unrecorded` pins, so that the call also succeeds when disks are full. */
+  /** Always set it: nodes of 0.8.0 otherwise take no `unrecorded` pins. */
   allowUnrecorded?:
     | boolean
     | undefined;
@@ -110,14 +109,11 @@ export interface PinShardsRequest {
   allShards?:
     | boolean
     | undefined;
-  /** For a later call: the `shard_count` of the backup's pins. */
+  /** For a later call with `stale`: the `shard_count` of the backup's pins. */
   shardCount?:
     | number
     | undefined;
-  /**
-   * With `all_shards`: takes a new cut and pins its views, which cannot be replaced singly. It is
-   * ignored with `stale`, below feature level 8 and on full disks; the pins then have no `cut`.
-   */
+  /** Always set it with `all_shards`: nodes of 0.8.0 otherwise take no cut. */
   ordered?: boolean | undefined;
 }
 
@@ -135,7 +131,7 @@ export interface RenewPinsRequest {
   backupId: string;
   /** The pins of shards below this number are released. */
   fromShard: number;
-  /** The response lists only the pins that have this `cut`. */
+  /** The response lists the pins that have this `cut`, or without it, the stale pins. */
   cut?: string | undefined;
 }
 
@@ -149,7 +145,7 @@ export interface RenewPinsResponse {
 export interface ReadPinRequest {
   /** As in PinShardsRequest. */
   backupId: string;
-  /** The pin to read. */
+  /** The pin to read, with all its fields. */
   pin:
     | ShardPin
     | undefined;
@@ -190,24 +186,17 @@ export interface ReadPinResponse {
   unreadReplicas?: number | undefined;
 }
 
-/** The entries to write, within the limits of a batch. */
+/** What a restore needs beside its keys. */
 export interface RestoreEntriesRequest {
   /** The name of the keyspace. */
   keyspace: string;
   /**
-   * Their revisions are ignored. An entry without a time to live never expires. Entries of a
-   * quorum keyspace have their values in `versions`.
+   * Keys and values for a restore's progress keyspace, within the limits of a batch. Entries for any
+   * other keyspace are refused.
    */
   entries: KeyValue[];
   /** First raises the revision of every shard to at least this. At most 8 * 10^15. */
   revisionFloor?:
-    | number
-    | undefined;
-  /**
-   * The time from which the times to live count, in milliseconds since the Unix epoch. The node
-   * subtracts what has passed by its clock, and skips expired entries. Unset: they count from now.
-   */
-  asOfMs?:
     | number
     | undefined;
   /** Asks for `capacity` in the response. */
@@ -244,32 +233,25 @@ export interface ClusterCapacity {
   nodes: NodeCapacity[];
   /** The responding node's clock, in milliseconds since the Unix epoch. */
   wallMs: number;
-  /** Whether a restore's progress keyspace is exempt from the maximum number of keyspaces. */
+  /** Always true: a restore's progress keyspace is exempt from the maximum number of keyspaces. */
   exemptsProgress: boolean;
 }
 
 /** All entries were written. */
 export interface RestoreEntriesResponse {
-  /** Whether `revision_floor` took effect, which needs feature level 4. */
+  /** True if the request had a `revision_floor`. */
   revisionsRaised?:
     | boolean
     | undefined;
-  /**
-   * The maximum size of a key with all its siblings, which may exceed that of a batch.
-   * Absent if the node's release has no quorum keyspaces.
-   */
+  /** The maximum size of a key with all its siblings, which may exceed that of a batch. */
   maxSiblingBytes?:
     | number
     | undefined;
-  /** Set if it was asked for, except by older releases. */
+  /** Set if it was asked for. */
   capacity?:
     | ClusterCapacity
     | undefined;
-  /** The entries that were skipped because of `as_of_ms`. */
-  expired?:
-    | number
-    | undefined;
-  /** Set if it was asked for, except by older releases. */
+  /** Set if it was asked for. */
   current?: CurrentKeyspaces | undefined;
 }
 
@@ -278,17 +260,19 @@ export interface BackupServiceImplementation<CallContextExt = {}> {
    * Pins shards, all at once. A pin is a snapshot of one replica. It lasts for ten minutes after
    * its last use, or until the replica closes.
    *
-   * Unless `stale` is set, the pins of one backup never split a transaction. Its first call must name
-   * all shards. If a later call cannot replace a lost pin, it fails with CLUSTER_STATE and the
-   * metadata `snapshot: lost`. If shards have split since the caller read the map, the pins of the
-   * first call also cover the newer shards.
+   * A call must set `all_shards` or `shard_count`. Unless `stale` is set, it takes a cut, or on disks
+   * without room for one, `unrecorded` pins. Neither splits a transaction, and neither can be replaced
+   * singly: without `all_shards`, the call fails with CLUSTER_STATE and the metadata `snapshot: lost`.
    */
   pinShards(request: PinShardsRequest, context: CallContext & CallContextExt): Promise<DeepPartial<PinShardsResponse>>;
   /** Renews the pins that a backup still needs and releases the others. */
   renewPins(request: RenewPinsRequest, context: CallContext & CallContextExt): Promise<DeepPartial<RenewPinsResponse>>;
   /** Reads one page of a pinned shard, in key order. */
   readPin(request: ReadPinRequest, context: CallContext & CallContextExt): Promise<DeepPartial<ReadPinResponse>>;
-  /** Writes entries like a non-atomic batch, but without the keyspace's default time to live. */
+  /**
+   * Describes the cluster, raises its revisions and saves a restore's progress. RestoreService writes
+   * the restored keys.
+   */
   restoreEntries(
     request: RestoreEntriesRequest,
     context: CallContext & CallContextExt,
@@ -300,17 +284,19 @@ export interface BackupServiceClient<CallOptionsExt = {}> {
    * Pins shards, all at once. A pin is a snapshot of one replica. It lasts for ten minutes after
    * its last use, or until the replica closes.
    *
-   * Unless `stale` is set, the pins of one backup never split a transaction. Its first call must name
-   * all shards. If a later call cannot replace a lost pin, it fails with CLUSTER_STATE and the
-   * metadata `snapshot: lost`. If shards have split since the caller read the map, the pins of the
-   * first call also cover the newer shards.
+   * A call must set `all_shards` or `shard_count`. Unless `stale` is set, it takes a cut, or on disks
+   * without room for one, `unrecorded` pins. Neither splits a transaction, and neither can be replaced
+   * singly: without `all_shards`, the call fails with CLUSTER_STATE and the metadata `snapshot: lost`.
    */
   pinShards(request: DeepPartial<PinShardsRequest>, options?: CallOptions & CallOptionsExt): Promise<PinShardsResponse>;
   /** Renews the pins that a backup still needs and releases the others. */
   renewPins(request: DeepPartial<RenewPinsRequest>, options?: CallOptions & CallOptionsExt): Promise<RenewPinsResponse>;
   /** Reads one page of a pinned shard, in key order. */
   readPin(request: DeepPartial<ReadPinRequest>, options?: CallOptions & CallOptionsExt): Promise<ReadPinResponse>;
-  /** Writes entries like a non-atomic batch, but without the keyspace's default time to live. */
+  /**
+   * Describes the cluster, raises its revisions and saves a restore's progress. RestoreService writes
+   * the restored keys.
+   */
   restoreEntries(
     request: DeepPartial<RestoreEntriesRequest>,
     options?: CallOptions & CallOptionsExt,

@@ -7836,7 +7836,6 @@ function writeShardToPin($w: WireWriter, $m: backup.DeepPartial<backup.ShardToPi
   if ($m.probe != null) { $w.bool(24, $m.probe); }
   if ($m.shardCount != null) { $w.uint32(32, $m.shardCount); }
   if ($m.endToken != null) { $w.string(42, $m.endToken); }
-  if ($m.merge != null) { $w.bool(48, $m.merge); }
   if ($m.mark != null) { $w.bytes(58, $m.mark); }
 }
 
@@ -7846,7 +7845,6 @@ function readShardToPin($r: WireReader, $end: number): backup.ShardToPin {
   let probe: backup.ShardToPin["probe"] = undefined;
   let shardCount: backup.ShardToPin["shardCount"] = undefined;
   let endToken: backup.ShardToPin["endToken"] = undefined;
-  let merge: backup.ShardToPin["merge"] = undefined;
   let mark: backup.ShardToPin["mark"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
@@ -7866,9 +7864,6 @@ function readShardToPin($r: WireReader, $end: number): backup.ShardToPin {
       case 42:
         endToken = $r.stringVerify();
         break;
-      case 48:
-        merge = $r.bool();
-        break;
       case 58:
         mark = $r.bytes();
         break;
@@ -7877,7 +7872,7 @@ function readShardToPin($r: WireReader, $end: number): backup.ShardToPin {
     }
   }
   $r.expectEnd($end);
-  return { shard, lastCommit, probe, shardCount, endToken, merge, mark };
+  return { shard, lastCommit, probe, shardCount, endToken, mark };
 }
 
 function completeShardToPin($m: backup.DeepPartial<backup.ShardToPin>): backup.ShardToPin {
@@ -7887,7 +7882,6 @@ function completeShardToPin($m: backup.DeepPartial<backup.ShardToPin>): backup.S
     probe: $m.probe ?? undefined,
     shardCount: $m.shardCount ?? undefined,
     endToken: $m.endToken ?? undefined,
-    merge: $m.merge ?? undefined,
     mark: $m.mark ?? undefined,
   };
 }
@@ -8272,7 +8266,6 @@ function writeRestoreEntriesRequest($w: WireWriter, $m: backup.DeepPartial<backu
     for (const $element of $m.entries) { $w.open(18); writeKeyValue($w, $element); $w.close(); }
   }
   if ($m.revisionFloor != null) { $w.uint64(24, $m.revisionFloor); }
-  if ($m.asOfMs != null) { $w.uint64(32, $m.asOfMs); }
   if ($m.withCapacity != null) { $w.bool(40, $m.withCapacity); }
   if ($m.withKeyspaces != null) { $w.bool(48, $m.withKeyspaces); }
 }
@@ -8281,7 +8274,6 @@ function readRestoreEntriesRequest($r: WireReader, $end: number): backup.Restore
   let keyspace: backup.RestoreEntriesRequest["keyspace"] = "";
   let entries: backup.RestoreEntriesRequest["entries"] = [];
   let revisionFloor: backup.RestoreEntriesRequest["revisionFloor"] = undefined;
-  let asOfMs: backup.RestoreEntriesRequest["asOfMs"] = undefined;
   let withCapacity: backup.RestoreEntriesRequest["withCapacity"] = undefined;
   let withKeyspaces: backup.RestoreEntriesRequest["withKeyspaces"] = undefined;
   while ($r.pos < $end) {
@@ -8296,9 +8288,6 @@ function readRestoreEntriesRequest($r: WireReader, $end: number): backup.Restore
       case 24:
         revisionFloor = $r.safeUint64();
         break;
-      case 32:
-        asOfMs = $r.safeUint64();
-        break;
       case 40:
         withCapacity = $r.bool();
         break;
@@ -8310,7 +8299,7 @@ function readRestoreEntriesRequest($r: WireReader, $end: number): backup.Restore
     }
   }
   $r.expectEnd($end);
-  return { keyspace, entries, revisionFloor, asOfMs, withCapacity, withKeyspaces };
+  return { keyspace, entries, revisionFloor, withCapacity, withKeyspaces };
 }
 
 function completeRestoreEntriesRequest($m: backup.DeepPartial<backup.RestoreEntriesRequest>): backup.RestoreEntriesRequest {
@@ -8318,7 +8307,6 @@ function completeRestoreEntriesRequest($m: backup.DeepPartial<backup.RestoreEntr
     keyspace: $m.keyspace ?? "",
     entries: $m.entries?.map(completeKeyValue) ?? [],
     revisionFloor: $m.revisionFloor ?? undefined,
-    asOfMs: $m.asOfMs ?? undefined,
     withCapacity: $m.withCapacity ?? undefined,
     withKeyspaces: $m.withKeyspaces ?? undefined,
   };
@@ -8470,7 +8458,6 @@ function writeRestoreEntriesResponse($w: WireWriter, $m: backup.DeepPartial<back
   if ($m.revisionsRaised != null) { $w.bool(8, $m.revisionsRaised); }
   if ($m.maxSiblingBytes != null) { $w.uint64(16, $m.maxSiblingBytes); }
   if ($m.capacity != null) { $w.open(26); writeClusterCapacity($w, $m.capacity); $w.close(); }
-  if ($m.expired != null) { $w.uint32(32, $m.expired); }
   if ($m.current != null) { $w.open(42); writeCurrentKeyspaces($w, $m.current); $w.close(); }
 }
 
@@ -8478,7 +8465,6 @@ function readRestoreEntriesResponse($r: WireReader, $end: number): backup.Restor
   let revisionsRaised: backup.RestoreEntriesResponse["revisionsRaised"] = undefined;
   let maxSiblingBytes: backup.RestoreEntriesResponse["maxSiblingBytes"] = undefined;
   let capacity: backup.RestoreEntriesResponse["capacity"] = undefined;
-  let expired: backup.RestoreEntriesResponse["expired"] = undefined;
   let current: backup.RestoreEntriesResponse["current"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
@@ -8492,9 +8478,6 @@ function readRestoreEntriesResponse($r: WireReader, $end: number): backup.Restor
       case 26:
         capacity = readClusterCapacity($r, $r.nestedEnd());
         break;
-      case 32:
-        expired = $r.uint32();
-        break;
       case 42:
         current = readCurrentKeyspaces($r, $r.nestedEnd());
         break;
@@ -8503,7 +8486,7 @@ function readRestoreEntriesResponse($r: WireReader, $end: number): backup.Restor
     }
   }
   $r.expectEnd($end);
-  return { revisionsRaised, maxSiblingBytes, capacity, expired, current };
+  return { revisionsRaised, maxSiblingBytes, capacity, current };
 }
 
 function completeRestoreEntriesResponse($m: backup.DeepPartial<backup.RestoreEntriesResponse>): backup.RestoreEntriesResponse {
@@ -8511,7 +8494,6 @@ function completeRestoreEntriesResponse($m: backup.DeepPartial<backup.RestoreEnt
     revisionsRaised: $m.revisionsRaised ?? undefined,
     maxSiblingBytes: $m.maxSiblingBytes ?? undefined,
     capacity: $m.capacity == null ? undefined : completeClusterCapacity($m.capacity),
-    expired: $m.expired ?? undefined,
     current: $m.current == null ? undefined : completeCurrentKeyspaces($m.current),
   };
 }
