@@ -3,7 +3,12 @@ import { TitanClient } from "@titan/client";
 import { backup, readBackup, restore } from "@titan/client/backup";
 import { describe, expect, test, vi } from "vitest";
 import { type TestNodes, withNodes } from "../cluster/support/nodes.js";
-import { RELEASES, type Recording, readRecording, unpackFiles } from "../releases/recording.mjs";
+import {
+  type Recording,
+  readRecording,
+  releasesWith,
+  unpackFiles,
+} from "../releases/recording.mjs";
 
 vi.setConfig({ testTimeout: 120_000 });
 
@@ -11,7 +16,7 @@ interface Unfinished extends Recording {
   readonly entries: readonly { readonly key: string; readonly value: string }[];
 }
 
-describe.each(RELEASES.slice(1))("release $version", ({ commit }) => {
+describe.each(releasesWith("unfinished"))("release $version", ({ commit }) => {
   const recording = readRecording<Unfinished>(`${commit}-unfinished`);
   const keys = recording.entries.map(({ key }) => key);
   const values = recording.entries.map(({ value }) => value);

@@ -15,12 +15,14 @@ import { Release } from "./recorders/release.mjs";
 import { recordSecured } from "./recorders/secured.mjs";
 import { recordStandby } from "./recorders/standby.mjs";
 import { recordAged, recordStores } from "./recorders/stores.mjs";
+import { recordUnfinished } from "./recorders/unfinished.mjs";
 import { recordingPath, subjectsOf, writeRecording } from "./recording.mjs";
 
 const RECORDERS = {
   node: recordNode,
   cluster: recordCluster,
   secured: recordSecured,
+  unfinished: recordUnfinished,
   stores: recordStores,
   standby: recordStandby,
   collections: recordCollections,

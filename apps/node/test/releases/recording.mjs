@@ -26,6 +26,7 @@ const SUBJECTS = {
   node: ["0.0.1"],
   cluster: ["0.0.1"],
   secured: ["0.0.2"],
+  unfinished: ["0.0.2"],
   stores: ["0.0.2"],
   standby: ["0.2.0"],
   collections: ["0.3.0"],
