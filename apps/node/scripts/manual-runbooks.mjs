@@ -16,7 +16,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "node:tls";
 import { TitanClient } from "@titan/client";
 import { inspectFeed, isFeed, readBackup, verifyBackup } from "@titan/client/backup";
-import { canInstallRelease, installRelease } from "../test/releases/install-release.mjs";
+import {
+  canInstallRelease,
+  installRelease,
+  lastRelease,
+} from "../test/releases/install-release.mjs";
 import {
   allServing,
   endNode,
@@ -273,17 +277,12 @@ async function assertPromoted() {
   await assert.rejects(anonymous, { reason: "UNAUTHENTICATED" });
 }
 
-/** The first release does not take the addresses to listen on from `--peers`. */
-function oldNode(machine) {
-  return `"${oldServer}" --grpc-addr ${machine}:7420 --raft-addr ${machine}:7421`;
-}
-
-async function startRelease(release, profile) {
+async function startLastRelease(profile) {
   await stopNodes();
-  oldServer = installRelease(release, join(folder, release)).server;
+  oldServer = installRelease(lastRelease(), join(folder, "last-release")).server;
   for (const [at, machine] of MACHINES.entries()) {
     wipe(machine);
-    startNode(machine, `${oldNode(machine)} --node-id n${at + 1} --peers $PEERS`, profile);
+    startNode(machine, `"${oldServer}" --node-id n${at + 1} --peers $PEERS`, profile);
   }
   await allServing();
   credentials = {};
@@ -295,8 +294,8 @@ async function assertUpgraded() {
   await assertComplete(readBackup(join(folder, "upgraded")));
   await assertServing();
   await stopNodes();
-  const old = start(`${oldNode(FIRST)} || true`, { machine: FIRST });
-  assert.match(await old.ended, /run a newer titan-node/);
+  const old = start(`"${oldServer}" --grpc-addr ${FIRST}:7420 || true`, { machine: FIRST });
+  assert.match(await old.ended, /uses feature level 12.*run the release that the other nodes run/);
 }
 
 /** @returns steps for the runbooks' comments, and by section its check or why it cannot run */
@@ -317,7 +316,7 @@ export function prepareRunbooks(nodeProfile, profile) {
       [/^# the backup (\S+) has begun$/, (name) => until(() => isFeed(join(folder, name)))],
       [/^# the standby on (\S+) has caught up$/, untilCaughtUp],
       [/^# the site of .* is lost$/, loseSite],
-      [/^# .* run a cluster of the old release$/, () => startRelease("e77ed7d", nodeProfile)],
+      [/^# .* run a cluster of [\d.]+$/, () => startLastRelease(nodeProfile)],
     ],
     outcomes: new Map([
       ["Prepare", assertServingUsersOnly],
@@ -333,7 +332,7 @@ export function prepareRunbooks(nodeProfile, profile) {
     ]),
     skipped: new Map([
       ...(hasDisks ? [] : [["Full disk", "mounting a tmpfs is not allowed here"]]),
-      ...(canInstallRelease("e77ed7d") ? [] : [["Upgrade", "the first release is not in git"]]),
+      ...(canInstallRelease(lastRelease()) ? [] : [["Upgrade", "the last release is not in git"]]),
     ]),
   };
 }

@@ -21,7 +21,6 @@ class Rig {
   readonly fullAt = new Map<number, number>();
   /** The nodes that have no room for the file of a snapshot. */
   readonly tight = new Set<number>();
-  readonly earlierRelease = new Set<number>();
   readonly #clock = new ManualClock();
   readonly #blockedSinceMs = new Map<number, number>();
   readonly #disks = new Map<number, OutgrownDisk>();
@@ -79,7 +78,6 @@ class Rig {
       troubles: [],
       shards: [],
     };
-    if (this.earlierRelease.has(node)) return base;
     const nowMs = this.#clock.monotonicMs();
     const replicas = this.heldBy(node);
     const capacityBytes = this.fullAt.get(node) ?? Infinity;
@@ -189,15 +187,4 @@ test("a full node does not lose and regain replicas in a loop, and regains them 
   rig.fullAt.set(3, 2 * SHARDS);
   await rig.run(REPLACE_AFTER_MS);
   expect(rig.heldBy(3)).toBeGreaterThan(SHARDS / 2);
-});
-
-test("nothing is rebuilt while a node of an earlier release could move it back", async () => {
-  const rig = await Rig.balanced(4);
-  rig.earlierRelease.add(1);
-  rig.hung.add(3);
-  await rig.run(3 * REPLACE_AFTER_MS);
-  expect(rig.cluster.moves).toBe(0);
-  rig.earlierRelease.clear();
-  await rig.run(REPLACE_AFTER_MS);
-  expect(rig.heldBy(3)).toBe(0);
 });

@@ -355,23 +355,11 @@ test.each([
 
 describe("during an upgrade", () => {
   test("one missed report does not drain a node before its replicas are rebuilt", () => {
-    const cluster = clusterOf({ hosts: "abcdefg", factor: 5, level: 9 });
+    const cluster = clusterOf({ hosts: "abcdefg", factor: 5 });
     lose(cluster, [7]);
     cluster.down.add(1);
     settle(cluster, reporting(cluster));
     expect(statesOf(cluster)).toEqual(new Set(["active"]));
-  });
-
-  test("placement ignores no node while an earlier release could run the balancer", () => {
-    const cluster = clusterOf({ hosts: "abcdefg", level: 9 });
-    const mixed = reporting(cluster, (node) => (node === 1 ? { featureLevel: 9 } : {}));
-    lose(cluster, [6, 7]);
-    expect(outageOf(mixed(), OPTIONS).lost).toEqual([]);
-    expect(sentencesOf(mixed()).join()).toContain("finish the upgrade");
-    cluster.down.add(1);
-    expect(outageOf(mixed(), OPTIONS).lost).toEqual([]);
-    cluster.down.delete(1);
-    expect(outageOf(reporting(cluster)(), OPTIONS).lost).toEqual([6, 7]);
   });
 
   test.each([
@@ -383,9 +371,8 @@ describe("during an upgrade", () => {
     [{ hosts: "aabbcc" }, true],
     [{ hosts: "aabbcc", zones: "xxxxxx" }, true],
     [{ hosts: "abca", zones: "   x" }, true],
-  ])("reaching feature level 10 with the layout %j moves replicas: %s", (layout, moves) => {
+  ])("leaving feature level 9 with the layout %j moves replicas: %s", (layout, moves) => {
     const cluster = clusterOf({ ...layout, level: 9 });
-    cluster.commonLevel = 10;
     expect(settle(cluster).type).toBe("even");
     expect(cluster.moves > 0).toBe(moves);
   });
@@ -411,7 +398,7 @@ describe("blocked work names its cause and the remedy", () => {
     [{ replicationFactor: 4 }, /reaching the replication factor of 4 waits/],
     [{ replicationFactor: 2 }, /lowering the replication factor/],
     [{ growth: { target: 9, reason: "size" } }, /splitting shards/],
-    [{ featureLevel: 9 }, /feature level \d\d/],
+    [{ featureLevel: 11 }, /feature level \d\d/],
     [{ droppedKeyspaces: [2] }, /dropped keyspaces/],
     [{ keyspaces: [sloppy] }, /tombstones, the delivery of hints and a complete backup .*--force/],
   ])("when a node is down and the cluster map has %j: %s", (change, work) => {

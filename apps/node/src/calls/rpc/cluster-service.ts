@@ -50,7 +50,6 @@ export interface ClusterServiceDeps {
   /** @throws KvError `NOT_SERVING` as long as the node belongs to no cluster */
   readonly cluster: () => ClusterParts & { readonly router: Router };
   readonly dialer: ClusterDialer;
-  readonly settings: { readonly maxClientRate: number };
   /** Ends the calls that wait for a newer map. */
   readonly stopping: AbortSignal;
 }
@@ -62,7 +61,6 @@ export function createClusterService(
     cluster,
     dialer,
     ports,
-    settings,
     stopping,
   }: ClusterServiceDeps & { readonly ports: { readonly clock: Clock } },
   calls: Calls,
@@ -102,7 +100,7 @@ export function createClusterService(
         await map.reach(knownEpoch + 1, clock, Math.min(waitMs, MAX_WAIT_MS), stopping);
       if (site) return { ...toMapResponse(cluster()), shards: [], site: siteOf(cluster()) };
       if (probe !== true) return toMapResponse(cluster());
-      return toProbeResponse(cluster(), knownEpoch, settings.maxClientRate > 0);
+      return toProbeResponse(cluster(), knownEpoch);
     }),
     leave: calls.write(ADMIN_CALL, async ({ nodeId, cancel, force }) => ({
       replicas: await leave(cluster(), nodeId, cancel, force),

@@ -83,10 +83,6 @@ function delayedRebuild(
   if (options.replaceAfterMs === Infinity) {
     return blocked("are not rebuilt, because --replace-after is 0s", remedy);
   }
-  if (nodes.some(({ number }) => outage.overdue.includes(number))) {
-    const why = "are not rebuilt until all other nodes respond and run this release";
-    return blocked(why, either("finish the upgrade", remedy));
-  }
   const state = areBlocked(facts, nodes) ? "without a write" : "of silence";
   const delay = formatDuration(options.replaceAfterMs);
   return blocked(`are rebuilt after ${delay} ${state} (--replace-after)`, remedy);

@@ -30,8 +30,7 @@ const KEY_BYTES = 128;
 const MIN_KEY_BYTES = 64;
 /**
  * The fraction of key memory that an automatic rebuild leaves free while several nodes are silent,
- * because a node that fills up refuses new keys in all its shards. Earlier releases replace a
- * single silent node without a reserve, so none is kept in that case.
+ * because a node that fills up refuses new keys in all its shards.
  */
 const MEMORY_RESERVE = 0.1;
 /** The fraction of a node's key memory and disk space that a move leaves free if it only separates hosts. */
@@ -164,7 +163,7 @@ function roomFor(facts: ClusterFacts, move: Move): Size {
   if (needsMargin(facts, move))
     return { ...estimate, diskBytes: REBUILD_DISK_FACTOR * estimate.diskBytes };
   const least = sizeOf(facts, move.shard, "lower bound");
-  // During an upgrade, the cluster drains a lost node without an operator, which must not fill a disk.
+  // Draining a lost node rebuilds its replicas, which must not fill a disk.
   const isRebuild = move.remove !== undefined && !facts.reachable.has(move.remove);
   return isRebuild ? { ...least, diskBytes: estimate.diskBytes } : least;
 }

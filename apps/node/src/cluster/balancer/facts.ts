@@ -45,7 +45,7 @@ export interface ClusterFacts extends TransferFacts {
   readonly unopened?: ReadonlySet<number>;
   /** How leaders are distributed over the nodes. @default "even" */
   readonly placement?: LeaderPlacement;
-  /** Each node's load report, by node number. Nodes of older releases send none. */
+  /** Each node's load report, by node number. */
   readonly leaderReports?: ReadonlyMap<number, LeaderReport | undefined>;
   /**
    * Each node's report, by node number, for deciding on splits and copies. @default none, so that

@@ -32,7 +32,7 @@ const roomSchema = z.object({
   diskBytes: z.number().optional(),
   /** The memory used for keys, and its limit. It is absent with `--index disk`. */
   keyMemory: z.object({ usedBytes: z.number(), maxBytes: z.number() }).optional(),
-  /** The live bytes of the node's store for quorum keyspaces. Releases up to 0.5.0 omit this. */
+  /** The live bytes of the node's store for quorum keyspaces. */
   quorumBytes: z.number().optional(),
 });
 /** Kinds are not checked, because a later release may add some. */
@@ -60,7 +60,7 @@ const activitySchema = z.object({
   stalls: z.array(z.object({ kind: z.string(), shard: count, meaning: z.string() })).readonly(),
   blocked: z.array(blockedWorkSchema).readonly(),
 });
-/** One node's report about itself. Older releases do not send the optional fields. */
+/** One node's report about itself. */
 export const sentReportSchema = z.object({
   version: z.string(),
   /** The node's wall clock when it answered. */
@@ -88,13 +88,13 @@ export const sentReportSchema = z.object({
   typedTroubles: z.array(troubleSchema).readonly().optional(),
   /** Describes the divergent replicas that the node has kept on disk. They do not impair it. */
   keptReplicas: z.string().optional(),
-  /** Its memory limit and its machine's memory. Releases up to 0.5.0 omit this. */
+  /** Its memory limit and its machine's memory. */
   memory: z.object({ maxBytes: count, machineBytes: count }).optional(),
   /** See `NodeCondition.takesLeaders`. */
   isFit: z.boolean().default(true),
-  /** See `NodeCondition.avoidsLeading`. Releases up to 0.7.0 omit this. */
+  /** See `NodeCondition.avoidsLeading`. */
   avoidsLeading: z.string().optional(),
-  /** See `RaftHost.blockedMs`. Releases up to 0.6.0 omit this. */
+  /** See `RaftHost.blockedMs`. */
   blockedMs: z.number().optional(),
   /** See `starvation.ts`. */
   isStarved: z.boolean().optional(),

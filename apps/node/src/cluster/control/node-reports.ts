@@ -36,6 +36,7 @@ export interface NodeReportsDeps extends Pick<WorkerDeps, "self" | "calls" | "ma
   readonly writeRate?: () => number | undefined;
   readonly leaders?: LeaderReporter;
   readonly keys?: DataKeys | undefined;
+  readonly refusedPeers?: { has(peer: number): boolean };
   /** How long a peer may take to answer. @default 1_000 */
   readonly askMs?: number;
   /** The parts of a full report that come from the balancer, the auditor and the replicas. */
@@ -114,7 +115,7 @@ export class NodeReports {
     });
   }
 
-  /** The placement is `even` if any node is set to that, or runs a release without the setting. */
+  /** The placement is `even` if any node is set to that. */
   get leaderPlacement(): LeaderPlacement {
     if (this.#others().some((peer) => this.#placements.get(peer) === "even")) return "even";
     return this.#deps.leaders?.placement ?? "even";
@@ -302,14 +303,18 @@ export class NodeReports {
   }
 
   #findings(): ReturnType<NodeReportsDeps["findings"]> {
-    const { findings, keys, map } = this.#deps;
+    const { findings, keys, map, calls, refusedPeers } = this.#deps;
     const found = findings();
+    const idOf = (peer: number): string => nodeOf(map.current, peer)?.id ?? `${peer}`;
     const missingKeys = this.#others().flatMap((peer) => {
       const keyId = this.#keyIds.get(peer);
       if (keyId === undefined || keys?.ids.includes(keyId) === true) return [];
-      return toTrouble({ kind: "missing-key", peer: nodeOf(map.current, peer)?.id ?? `${peer}` });
+      return toTrouble({ kind: "missing-key", peer: idOf(peer) });
     });
-    return { ...found, troubles: [...found.troubles, ...missingKeys] };
+    const oldPeers = this.#others()
+      .filter((peer) => refusedPeers?.has(peer) === true && !calls.isReachable(peer))
+      .map((peer) => toTrouble({ kind: "old-peer", peer: idOf(peer) }));
+    return { ...found, troubles: [...found.troubles, ...missingKeys, ...oldPeers] };
   }
 
   #others(): readonly number[] {
