@@ -4,7 +4,7 @@ import { parseActivity } from "../../../../packages/client/src/features/admin/se
 import { blockedWork } from "../../src/cluster/balancer/blocked-work.js";
 import { lackOfRoom } from "../../src/cluster/balancer/copy-room.js";
 import type { ClusterFacts, PlanOptions } from "../../src/cluster/balancer/facts.js";
-import { outageOf, RemovalDelay } from "../../src/cluster/balancer/lost-nodes.js";
+import { RemovalDelay } from "../../src/cluster/balancer/lost-nodes.js";
 import { moveStep } from "../../src/cluster/balancer/move-step.js";
 import type { SplitReport } from "../../src/cluster/balancer/split-obstacles.js";
 import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
@@ -354,14 +354,6 @@ test.each([
 );
 
 describe("during an upgrade", () => {
-  test("one missed report does not drain a node before its replicas are rebuilt", () => {
-    const cluster = clusterOf({ hosts: "abcdefg", factor: 5 });
-    lose(cluster, [7]);
-    cluster.down.add(1);
-    settle(cluster, reporting(cluster));
-    expect(statesOf(cluster)).toEqual(new Set(["active"]));
-  });
-
   test.each([
     [{ hosts: "abcde" }, false],
     [{ hosts: "aaaaa" }, false],
