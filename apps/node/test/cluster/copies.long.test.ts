@@ -26,8 +26,7 @@ async function withCopy(nodes: TestNodes) {
   const peers = [...(await nodes.peers(["ada", "bob", "cleo"]))];
   const [ada, bob, cleo] = await nodes.startAll(peers, { shards: 1 });
   if (ada === undefined || bob === undefined || cleo === undefined) throw new Error("three nodes");
-  const levelOf = (node: RunningNode) => partsOf(node).cluster.map.current.featureLevel;
-  await expect.poll(() => levelOf(cleo), LONG_TIMEOUT).toBeDefined();
+  await expect.poll(() => partsOf(cleo).cluster.meta.isFounded, LONG_TIMEOUT).toBe(true);
   await cleo.close();
   cpSync(nodes.dataDir("cleo"), nodes.dataDir("copy"), { recursive: true });
   const original = { nodeId: "cleo", peers };

@@ -131,7 +131,7 @@ test.runIf(process.platform === "linux")(
       await waitUntil(
         () => client.admin.createKeyspace("carts", { quorum: true }).then(() => true),
         {
-          what: "the feature level of quorum keyspaces",
+          what: "the quorum keyspace",
         },
       );
       const metaLeader = await waitForReplicasOn(IDS, client);

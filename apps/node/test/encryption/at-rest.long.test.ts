@@ -58,8 +58,8 @@ test(
 
       expect(await visit(nodes, await withKeys(nodes, OLD))).toBe(2);
       expect(await leaksIn(directory)).toBe("");
-      // Release e77ed7d refuses this layout.
-      expect(await readFile(join(directory, "node.json"), "utf8")).toContain('"format":3');
+      // The release that wrote the data refuses this layout.
+      expect(await readFile(join(directory, "node.json"), "utf8")).toContain('"format":4');
 
       const before = await filesOf(directory);
       await expect(visit(nodes, {})).rejects.toThrow("start the node with --encryption-key-file");
