@@ -1,4 +1,5 @@
 import { Bitcask, type IndexMode } from "@titan/bitcask";
+import { PREFETCH } from "@titan/bitcask/internal";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MachineFixture } from "../support/shard-machine.js";
 
@@ -62,7 +63,7 @@ test.each([0, 9_000])(
 
 test("commands wait for their keys to be prefetched", async () => {
   const fixture = await filled("disk");
-  const prefetch = vi.spyOn(Bitcask.prototype, "prefetch").mockResolvedValue(undefined);
+  const prefetch = vi.spyOn(Bitcask.prototype, PREFETCH).mockResolvedValue(undefined);
   onTestFinished(() => prefetch.mockRestore());
   const answer = fixture.run({ type: "delete", ...KEY });
   expect(prefetch).toHaveBeenCalledWith([Buffer.from("\0\u0001key70")]);

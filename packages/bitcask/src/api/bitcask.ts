@@ -267,7 +267,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   }
 
   /**
-   * @internal Loads the blocks of a disk index that hold `keys`, so that synchronous calls need not wait for
+   * Loads the blocks of a disk index that hold `keys`, so that synchronous calls need not wait for
    * a slow disk. No result depends on it: invalid keys and read errors are left to those calls.
    * @returns `undefined` when there is nothing to wait for, as with a memory index
    */
