@@ -205,7 +205,7 @@ export class BitcaskLevelSnapshot extends ResourceSnapshot {
   /** The store's snapshot, which reads go through. */
   readonly source: AnySnapshot;
 
-  /** @param options as abstract-level hands them over: they name the owner */
+  /** @internal @param options as abstract-level hands them over: they name the owner */
   constructor(options: object, source: AnySnapshot) {
     super(options);
     this.source = source;
