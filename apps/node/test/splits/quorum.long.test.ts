@@ -3,6 +3,7 @@
 import { describe, expect, it } from "vitest";
 import { QuorumUsage } from "../../src/cluster/limits/quorum-usage.js";
 import type { ClusterMap } from "../../src/model/map/cluster-map.js";
+import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
 import type { MapCommand } from "../../src/model/map/map-command.js";
 import { layoutOf } from "../../src/model/map/shard-layout.js";
 import { rangeOf, shardOfKey, toHex } from "../../src/quorum/repair/key-range.js";
@@ -14,6 +15,8 @@ const NOTHING = new Uint8Array(0);
 const NAMES = Array.from({ length: 24 }, (_, at) => `k${String(at).padStart(2, "0")}`);
 
 function split(shard: number, mapOf: () => ClusterMap, change: (command: MapCommand) => unknown) {
+  if (mapOf().featureLevel !== FEATURE_LEVEL)
+    change({ type: "raise-feature-level", level: FEATURE_LEVEL, ifEpoch: mapOf().epoch });
   change({ type: "begin-split", shard });
   const { epoch } = mapOf();
   change({ type: "finish-split", shard, epoch, index: epoch, revision: epoch, founders: HOLDERS });
