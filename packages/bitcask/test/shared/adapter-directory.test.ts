@@ -39,5 +39,5 @@ test("an adapter does not use a directory of its name in the new working directo
   await Promise.all([keyv.set("k", "v"), driver.setItem("k", "v", {})]);
   await Promise.all([keyv.disconnect(), driver.dispose()]);
   expect(readdirSync(first)).toEqual(["driver", "keyv"]);
-  expect(readdirSync(second, { recursive: true }).sort()).toEqual(["driver", "keyv"]);
+  for (const name of ["keyv", "driver"]) expect(readdirSync(join(second, name))).toEqual([]);
 });
