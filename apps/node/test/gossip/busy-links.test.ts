@@ -58,7 +58,7 @@ async function startCluster(size: number) {
     calls.serve(ECHO, (body) => (body.length === 0 ? new Uint8Array(MIB) : NOTHING));
     const map = new MapSource({ epoch: 1, nodes } as unknown as ClusterMap);
     const onLinksJudged = (): void => {
-      if (detector.remoteness.avoidsLeading === true) avoiding.add(self);
+      if (detector.remoteness.avoidsLeading) avoiding.add(self);
     };
     const leading = { lateMs: 500, leadsAllShards: () => false, onLinksJudged };
     calls.serve({ ...NODE_STATUS, answer: BYTES }, () => REPORT);
