@@ -67,7 +67,7 @@ test("a loss that is too rare for any single plan is found in the kinds of episo
 });
 
 test("an accepted difference is no finding, unless it exceeds its bound", async () => {
-  const entry: Accepted = { releases: [], costs: "", buys: "", matches: ({ build }) => build <= 5 };
+  const entry: Accepted = { costs: "", buys: "", matches: ({ build }) => build <= 5 };
   expect(
     await judge(
       50,

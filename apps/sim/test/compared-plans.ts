@@ -1,17 +1,17 @@
-/** Plans in which 0.7.0 is worse than 0.6.0, with a measure that shows it. */
+/** Plans in which a planted bug makes a build worse, with a measure that shows it. */
 export const REGRESSIONS = [
   {
-    cause: "after a link is repaired, nobody takes over from a stopping leader",
+    bug: "repaired-node-refuses-to-succeed",
     seed: 30,
     measure: /with the operator, .*, (failed calls|stalled ms)/,
   },
   {
-    cause: "healthy nodes avoid leading beside a badly connected one",
+    bug: "healthy-end-of-a-bad-link-avoids-leading",
     seed: 74,
     measure: /during the fault, shards, elections/,
   },
   {
-    cause: "a distant region sends its stale reads away",
+    bug: "stale-read-leaves-its-region",
     seed: 91,
     measure: /stale reads in region 2, median ms/,
   },

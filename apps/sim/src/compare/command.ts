@@ -33,7 +33,6 @@ function checkKind(kind: string | undefined): void {
 export async function compareBuilds(releaseName: string, args: Arguments): Promise<boolean> {
   checkKind(args.kind);
   const [release, build] = [await Build.of(releaseName), await Build.of(args.build, args.bug)];
-  const acceptable = ACCEPTED.filter(({ releases }) => releases.includes(release.name));
   const verdicts: Verdict[] = [];
   let [episodes, violations] = [0, 0];
 
@@ -63,7 +62,7 @@ export async function compareBuilds(releaseName: string, args: Arguments): Promi
   const plans = plansOf(args);
   const work = async (): Promise<void> => {
     for (const plan of plans) {
-      const verdict = await judgePlan(plan, (pair) => runPair(plan, pair), acceptable);
+      const verdict = await judgePlan(plan, (pair) => runPair(plan, pair), ACCEPTED);
       verdicts.push(verdict);
       printFindings(verdict);
     }

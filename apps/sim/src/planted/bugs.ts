@@ -3,6 +3,7 @@
 import { AGING_BUGS } from "./aging-bugs.js";
 import { BULK_BUGS } from "./bulk-bugs.js";
 import { COLLECTION_BUGS } from "./collection-bugs.js";
+import { COMPARISON_BUGS } from "./comparison-bugs.js";
 import { FORK_BUGS } from "./fork-bugs.js";
 import { HEALING_BUGS } from "./healing-bugs.js";
 import { inPart, type PlantedBug } from "./planted-bug.js";
@@ -393,4 +394,5 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...BULK_BUGS,
   ...AGING_BUGS,
   ...PROGRESS_BUGS,
+  ...COMPARISON_BUGS,
 ];

@@ -22,7 +22,9 @@ const RECORD = join(SIM, "src", "planted", "seeds.json");
 /** @returns whether all were found */
 export async function huntPlantedBugs(args: Arguments, bundle: string): Promise<boolean> {
   const read = () => JSON.parse(readFileSync(RECORD, "utf8")) as Record<string, number>;
-  const all = PLANTED_BUGS.filter((bug) => bug.part === (args.mode ?? bug.part));
+  const all = PLANTED_BUGS.filter(
+    ({ part }) => part !== "comparison" && part === (args.mode ?? part),
+  );
   const { part, parts } = args.share;
   const bugs = args.bug === undefined ? all.filter((_, at) => at % parts === part - 1) : [args.bug];
   const waiting = bugs.values();

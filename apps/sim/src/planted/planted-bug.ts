@@ -4,7 +4,15 @@ import type { WorkloadName } from "../workloads/all.js";
 /** A deliberate bug that the simulator has to find. It is planted in the bundle, not on disk. */
 export interface PlantedBug {
   readonly name: string;
-  readonly part: "node" | "balancer" | "state machine" | "watches" | "leases" | "client" | Mode;
+  readonly part:
+    | "node"
+    | "balancer"
+    | "state machine"
+    | "watches"
+    | "leases"
+    | "client"
+    | "comparison"
+    | Mode;
   /** From the root of the repository. */
   readonly file: string;
   /** Source text that occurs exactly once in the file, and what replaces it. */

@@ -1,0 +1,13 @@
+import { expect, test } from "vitest";
+import { canInstallRelease, lastRelease } from "../../node/test/releases/install-release.mjs";
+import { sim } from "./sim-command.js";
+
+test.runIf(canInstallRelease(lastRelease())).each([
+  ["under all kinds of faults", "--seeds 1..8", 8],
+  ["with this checkout's SDK, twice with the same trace", "--twice --seed 13", 1],
+])("a cluster of the last release is upgraded, with a step back, %s", async (_, words, runs) => {
+  const { code, output } = await sim(`--upgrade ${words} --jobs 1`);
+  expect(code, output).toBe(0);
+  expect(output).toContain(` ${runs}  checked: upgrades from level 11 to 12`);
+  expect(output).toContain(` ${runs}  checked: upgrades with a step back`);
+});
