@@ -3,8 +3,6 @@
  * release is bundled from its own copy of this file.
  */
 export { openFeed } from "../../../packages/backup/src/continuous/feed.js";
-export { backup as backUpOver } from "../../../packages/backup/src/create/backup.js";
-export { connectionOf } from "../../../packages/client/src/backup/connection.js";
 export { TokenRanges, tokenOf } from "../../../packages/ring/src/index.js";
 export { describeBalancer } from "../../node/src/cluster/balancer/activity.js";
 export { FEATURE_LEVEL } from "../../node/src/model/map/feature-level.js";

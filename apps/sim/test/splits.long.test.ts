@@ -4,7 +4,7 @@ import { sim } from "./sim-command.js";
 test.each([
   ["split seeds pass, twice with the same trace", "--twice --seeds 1,4,5"],
   ["a sync that fails while trimmed space is freed stops the node", "--seed 103"],
-  ["the scripts of splits pass", "--seeds 91..95"],
+  ["the scripts of splits pass", "--seeds 91..97"],
 ])("%s", async (_title, words) => {
   const { code, output } = await sim(`--splits ${words} --jobs 1 --coverage`);
   expect(code, output).toBe(0);

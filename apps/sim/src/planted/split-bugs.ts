@@ -106,11 +106,18 @@ export const SPLIT_BUGS: readonly PlantedBug[] = inPart("splits", [
     also: [
       {
         file: "apps/node/src/recovery/backup/shard-pin.ts",
-        before: "layout.generation < shardCount",
-        after: "true",
+        before: "layout.generation >= shardCount",
+        after: "false",
       },
     ],
-    appliesTo: script(93),
+    appliesTo: script(96),
+  },
+  {
+    name: "pin-is-taken-after-a-commit",
+    file: "apps/node/src/recovery/backup/observed-pins.ts",
+    before: "if (lastCommit !== request.lastCommit) throw startOver(CUT_LOST);",
+    after: "",
+    appliesTo: script(97),
   },
   {
     name: "quorum-listing-keeps-old-shards",

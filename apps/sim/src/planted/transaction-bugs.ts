@@ -80,14 +80,6 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = inPart("transactions", [
     appliesTo: ({ settings }) => settings.shards > 2,
   },
   {
-    name: "pin-is-taken-outside-the-gate",
-    file: "apps/node/src/recovery/backup/gated-pins.ts",
-    before: "if (lastCommit !== request.lastCommit) throw startOver(CUT_LOST);",
-    // No pin from behind the gate fits, so each is replaced after the gate has reopened.
-    after: "lastCommit += 1;",
-    appliesTo: stalls("bank"),
-  },
-  {
     name: "commit-responds-before-its-finish",
     file: `${COORDINATOR}/finisher.ts`,
     before: "if (isSmall(steps)) {",

@@ -16,8 +16,12 @@ import { unsettled } from "../placement-check.js";
 import { KEYSPACE } from "../quorum/guarantees.js";
 import { runClient } from "../quorum/phases.js";
 import type { Stage } from "../quorum/stage.js";
-import { gatedBackup } from "../transactions/workloads.js";
 import { requestShards, tagsOfRanges } from "./phases.js";
+
+interface Pin {
+  readonly shard: number;
+  readonly lastCommit?: number;
+}
 
 /** The calls have to outlast a split. */
 const LONG_TIMEOUT = { timeoutMs: 30_000 };
@@ -138,7 +142,7 @@ async function putKeys(stage: Stage, keyspace: string): Promise<string[]> {
 /** Both shards split and all snapshots are lost while a backup is copying the first shard. */
 async function backupAcrossSplit(stage: Stage): Promise<void> {
   const { cluster } = stage;
-  const { readBackup } = cluster.libraries.backups;
+  const { backup, readBackup } = cluster.libraries.backups;
   const keys = await putKeys(stage, "default");
   const client = new SimClient(cluster, "c1");
   let phase: "starting" | "paused" | "resumed" = "starting";
@@ -148,9 +152,7 @@ async function backupAcrossSplit(stage: Stage): Promise<void> {
     while (isPaused()) await client.sleep(100);
   };
   const done = runClient(client, async () => {
-    const copy = (stream: Parameters<typeof gatedBackup>[2]) =>
-      gatedBackup(cluster, client.sdk, stream, { onProgress });
-    const found = await backupContents(copy, readBackup);
+    const found = await backupContents((to) => backup(client.sdk, to, { onProgress }), readBackup);
     const missing = found && keys.find((key) => !found.has(key));
     if (missing !== undefined) client.fail("backups", `the backup lacks ${missing}`);
   });
@@ -160,6 +162,66 @@ async function backupAcrossSplit(stage: Stage): Promise<void> {
   await stage.until("the cluster settled", () => unsettled(cluster) === undefined);
   phase = "resumed";
   await done;
+}
+
+/**
+ * Takes a backup while the logs have no room for a cut, so that it *pins* (takes a view of) each shard by
+ * itself. Room returns and `meanwhile` runs before the second shard is pinned.
+ * @returns the backup's contents, or undefined if it was refused
+ */
+async function backUpOnFullLogs(stage: Stage, meanwhile: () => Promise<void>) {
+  const { cluster } = stage;
+  const fault = { type: "error", code: "ENOSPC" } as const;
+  const disarms = cluster.nodes.map(({ machine }) =>
+    machine.disk.files.faults.add({ kind: "write", path: /^\/data\/raft\//, fault, times: 1e9 }),
+  );
+  const coordinator = stage.holder(0);
+  const { calls } = coordinator.release.partsOf(coordinator.running as RunningNode).cluster.quorum
+    .parts;
+  const call = calls.call.bind(calls);
+  let phase: "starting" | "held" | "resumed" = "starting";
+  const isHeld = (): boolean => phase === "held";
+  calls.call = async (to, method, request, scope) => {
+    const pin = method.name === "pinShard" ? (request as { shards: Pin[] }).shards[0] : undefined;
+    if (phase === "starting" && pin?.shard === 1 && pin.lastCommit !== undefined) {
+      phase = "held";
+      while (isHeld()) await (coordinator.machine.process as Process).sleep(100);
+    }
+    return call(to, method, request, scope);
+  };
+  const { backup, readBackup } = cluster.libraries.backups;
+  let found: Map<string, string> | undefined;
+  const done = stage.at(coordinator, async ({ sdk }) => {
+    found = await backupContents((to) => backup(sdk, to, { timeoutMs: 60_000 }), readBackup);
+  });
+  await stage.until("the backup did without a cut", isHeld);
+  for (const disarm of disarms) disarm();
+  await stage.until("the cluster settled", () => unsettled(cluster) === undefined);
+  await meanwhile();
+  phase = "resumed";
+  await done;
+  return found;
+}
+
+async function splitBetweenPins(stage: Stage): Promise<void> {
+  const { cluster } = stage;
+  const keys = await putKeys(stage, "default");
+  const found = await backUpOnFullLogs(stage, async () => {
+    await grow(stage, 4);
+    await stage.until("the cluster settled", () => unsettled(cluster) === undefined);
+  });
+  const missing = found && keys.find((key) => !found.has(key));
+  if (missing !== undefined) cluster.world.fail("backups", `the backup lacks ${missing}`);
+}
+
+async function commitBetweenPins(stage: Stage): Promise<void> {
+  const keys = tagsOfRanges(stage.cluster, 2);
+  const found = await backUpOnFullLogs(stage, () =>
+    stage.at(stage.holder(0), (client) =>
+      client.retryUntilOk("create", (sdk) => createAll(sdk, keys)),
+    ),
+  );
+  if (found?.size === 1) stage.cluster.world.fail("backups", "the backup has half a transaction");
 }
 
 /**
@@ -224,4 +286,6 @@ export const SPLIT_SCRIPTS: Readonly<Record<number, SplitScript>> = {
   93: { run: backupAcrossSplit },
   94: { run: listAcrossSplit, usesQuorum: true },
   95: { run: failOneClone },
+  96: { run: splitBetweenPins },
+  97: { run: commitBetweenPins },
 };

@@ -58,6 +58,5 @@ export const TRANSACTION_FAULTS = {
   "interrupted decision": after("decide"),
   "interrupted finish": after("finish"),
   "interrupted recovery": after("prepare", "resolve"),
-  "interrupted backup": (context: FaultContext) =>
-    interrupt(context, context.random.pick(["gate", "backup-cut"])),
+  "interrupted backup": (context: FaultContext) => interrupt(context, "mark"),
 };

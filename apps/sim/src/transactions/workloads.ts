@@ -1,6 +1,5 @@
 /** Runs the testkit's transaction workloads on simulated clients. */
 import type { TitanClient } from "@titan/client";
-import type { BackupOptions, BackupStream } from "@titan/client/backup";
 import {
   backupContents,
   CROSS_SHARD_COMMITS,
@@ -35,24 +34,8 @@ function follow(cluster: SimCluster, watch: (sdk: TitanClient) => Promise<void>)
   });
 }
 
-/**
- * Takes a backup as the SDK of 0.2.0 does, without requesting a *cut* (a snapshot of all shards at
- * one instant). The `--recovery` simulations check the backups that use cuts.
- */
-export function gatedBackup(
-  { libraries }: SimCluster,
-  sdk: TitanClient,
-  stream: BackupStream,
-  options: BackupOptions,
-): Promise<unknown> {
-  const connection = libraries.connectionOf(sdk);
-  const call: typeof connection.call = (method, request, ...rest) =>
-    connection.call(method, { ...request, ordered: undefined }, ...rest);
-  return libraries.backUpOver({ ...connection, call }, stream, options);
-}
-
 function environmentOf(cluster: SimCluster, name: string): Environment {
-  const { readBackup } = cluster.libraries.backups;
+  const { backup, readBackup } = cluster.libraries.backups;
   const prefix = `${name}/`;
   // A slow copy lets faults destroy the snapshots that it has yet to read.
   const onProgress = () => currentProcess().sleep(cluster.world.random.pick([0, 0, 1_500]));
@@ -62,8 +45,7 @@ function environmentOf(cluster: SimCluster, name: string): Environment {
     expiryToleranceMs: () => cluster.time.toleranceMs,
     backup: (db) =>
       backupContents(
-        (stream) =>
-          gatedBackup(cluster, db as TitanClient, stream, { prefix, timeoutMs: 4_000, onProgress }),
+        (stream) => backup(db as TitanClient, stream, { prefix, timeoutMs: 4_000, onProgress }),
         readBackup,
       ),
     follow: (watch) => follow(cluster, watch),
