@@ -78,8 +78,8 @@ export class Upgrade {
     await this.#setBalancer("paused");
     this.#firstLevel = cluster.replicas.map?.featureLevel;
     cluster.installsLastRelease = false;
-    for (const node of this.#some(cluster.nodes)) await this.#install(node, true);
-    const upgraded = cluster.nodes.filter(({ isUpgraded }) => isUpgraded);
+    for (const node of this.#some(cluster.members)) await this.#install(node, true);
+    const upgraded = cluster.members.filter(({ isUpgraded }) => isUpgraded);
     for (const node of this.#some(upgraded)) await this.#install(node, false);
   }
 
@@ -111,6 +111,8 @@ export class Upgrade {
       node.isUpgraded = isUpgraded;
       return cluster.world.sleep(random.between(0, 500));
     });
+    // A node that has yet to join may need the balancer for that.
+    if (cluster.entryOf(node) === undefined) return;
     const isDone = (): boolean => node.running !== undefined || node.isRetired;
     if (!(await cluster.until(isDone, this.#faultsMs + STEP_WITHIN_MS))) {
       cluster.world.fail("starts", `${node.id} does not serve after its change of release`);

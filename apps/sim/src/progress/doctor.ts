@@ -4,7 +4,7 @@ import type { SimClient } from "../cluster/sim-client.js";
 import type { SimNode } from "../cluster/sim-node.js";
 
 /** These findings mention nodes, but none of them points to a fault of this mode. */
-const UNRELATED: readonly Check[] = ["access", "clocks", "even-leaders", "machines"];
+const UNRELATED: readonly Check[] = ["access", "clocks", "even-leaders", "machines", "versions"];
 
 /** Asks every endpoint through a client of its own, as the command does. */
 export function runDoctor(operator: SimClient): Promise<GroupedDiagnosis> {
