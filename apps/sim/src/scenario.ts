@@ -132,11 +132,18 @@ const QUORUM_FAVOURED: readonly FaultName[] = [
   "last holder lost",
 ];
 
-/** The mode of an upgrade run for which none was chosen. The modes with random faults are favoured. */
+/**
+ * The modes that upgrade runs take in turn, unless one was chosen. Those with many kinds of faults come
+ * more often. The length is a prime, because scenarios choose by other remainders of the seed.
+ */
+const UPGRADE_MODES: readonly (Mode | undefined)[] = [
+  ...Array.from({ length: 6 }, () => undefined),
+  ...(["quorum", "quorum", "quorum", "transactions", "splits", "recovery", "healing"] as const),
+  ...MODES,
+];
+
 export function upgradeModeOf(seed: number): Mode | undefined {
-  const favoured = ["quorum", "transactions", "splits", "recovery", "collections"] as const;
-  const plain = Array.from({ length: 6 }, () => undefined);
-  return new TestRandom(~seed).fork().pick([...MODES, ...favoured, ...plain]);
+  return UPGRADE_MODES[seed % UPGRADE_MODES.length];
 }
 
 export function scenarioOf(seed: number, selection: Selection = {}): Scenario {

@@ -4,6 +4,8 @@ import { plant } from "@titan/testkit/plant";
 import { expect, test } from "vitest";
 import { parseArguments } from "../src/arguments.js";
 import { PLANTED_BUGS } from "../src/planted/bugs.js";
+import { ALL_FAULTS, scenarioOf, upgradeModeOf } from "../src/scenario.js";
+import { WORKLOADS } from "../src/workloads/all.js";
 
 test.each(PLANTED_BUGS)(
   "the patch for the planted bug $name still applies to the source",
@@ -14,6 +16,17 @@ test.each(PLANTED_BUGS)(
     }
   },
 );
+
+test("the upgrade runs of seeds 1 to 216 have every workload and fault", () => {
+  const scenarios = Array.from({ length: 216 }, (_, at) =>
+    scenarioOf(at + 1, { mode: upgradeModeOf(at + 1), upgrade: true }),
+  );
+  const faults = scenarios.flatMap((one) => one.faults.map(({ name }) => name));
+  expect(new Set(faults)).toEqual(new Set(Object.keys(ALL_FAULTS)));
+  expect(new Set(scenarios.flatMap((one) => one.workloads))).toEqual(
+    new Set(Object.keys(WORKLOADS)),
+  );
+});
 
 test.each([
   ["--twice", /specify one of/],

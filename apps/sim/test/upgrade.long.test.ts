@@ -3,7 +3,7 @@ import { canInstallRelease, lastRelease } from "../../node/test/releases/install
 import { sim } from "./sim-command.js";
 
 test.runIf(canInstallRelease(lastRelease())).each([
-  ["under all kinds of faults", "--seeds 1..8", 8],
+  ["in scenarios of several modes", "--seeds 1,2,6,9..12,18", 8],
   ["with this checkout's SDK, twice with the same trace", "--twice --seed 13", 1],
 ])("a cluster of the last release is upgraded, with a step back, %s", async (_, words, runs) => {
   const { code, output } = await sim(`--upgrade ${words} --jobs 1`);
