@@ -104,7 +104,7 @@ function watchIndexes({ Bitcask }: Release): void {
     // A run's few keys are nearly always cached, so callers would seldom wait without these delays.
     const { random } = node.machine;
     // In release 0.8.0, the method has a public name.
-    const name = (PREFETCH in store ? PREFETCH : "prefetch") as typeof PREFETCH;
+    const name: typeof PREFETCH = (PREFETCH in store ? PREFETCH : "prefetch") as typeof PREFETCH;
     const prefetch = store[name].bind(store);
     store[name] = (keys) =>
       prefetch(keys) ??
