@@ -95,7 +95,9 @@ async function replicate(
     command[offset] = 99;
     return command.subarray(0, -1);
   });
-  for (const result of await fixture.runBytes(damaged)) log.push(Buffer.from(result));
+  // A form that is unknown, rather than invalid, stops a replica instead.
+  const refused = damaged.filter((command) => codec.unknownFormIn(command) === undefined);
+  for (const result of await fixture.runBytes(refused)) log.push(Buffer.from(result));
   const { machine } = fixture;
   const buffered = fixture.records();
   await machine.sync();

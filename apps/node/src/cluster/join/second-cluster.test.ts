@@ -1,6 +1,7 @@
 import { HelloRequest, HelloResponse } from "@titan/proto";
 import { expect, test, vi } from "vitest";
 import { silentLogger } from "../../model/logger.js";
+import { FEATURE_LEVEL } from "../../model/map/feature-level.js";
 import { genesisMap } from "../../model/map/genesis.js";
 import { digestOfPeers } from "./cluster-dialer.js";
 import { bootstrapWithPeers } from "./membership.js";
@@ -57,7 +58,12 @@ test.each([
 
 test("empty nodes do not bootstrap a cluster while a member of their former one dials them", async () => {
   const peers = [nodeAt("10.0.0.1", "n1"), nodeAt("10.0.0.2", "n2")];
-  const answer = { nodeId: "n2", joinToken: "t".repeat(32), peersDigest: digestOfPeers(peers) };
+  const answer = {
+    nodeId: "n2",
+    joinToken: "t".repeat(32),
+    peersDigest: digestOfPeers(peers),
+    featureLevel: FEATURE_LEVEL,
+  };
   const formerCaller = vi.fn().mockResolvedValueOnce("10.0.0.9").mockResolvedValueOnce("10.0.0.9");
   const map = await bootstrapWithPeers(peers, {
     self: peers[0],
