@@ -5,6 +5,7 @@
 export { openFeed } from "../../../packages/backup/src/continuous/feed.js";
 export { TokenRanges, tokenOf } from "../../../packages/ring/src/index.js";
 export { describeBalancer } from "../../node/src/cluster/balancer/activity.js";
+export { KvError } from "../../node/src/model/kv/kv-error.js";
 export { FEATURE_LEVEL } from "../../node/src/model/map/feature-level.js";
 export { layoutAt, layoutOf } from "../../node/src/model/map/shard-layout.js";
 export { PeerNetwork } from "../../node/src/peer/peer-network.js";

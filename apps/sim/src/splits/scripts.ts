@@ -165,19 +165,18 @@ async function backupAcrossSplit(stage: Stage): Promise<void> {
 }
 
 /**
- * Takes a backup while the logs have no room for a cut, so that it *pins* (takes a view of) each shard by
- * itself. Room returns and `meanwhile` runs before the second shard is pinned.
+ * Takes a backup whose cut is refused as on full disks, so that it *pins* (takes a view of) each shard by
+ * itself. `meanwhile` runs before the second shard is pinned.
  * @returns the backup's contents, or undefined if it was refused
  */
-async function backUpOnFullLogs(stage: Stage, meanwhile: () => Promise<void>) {
+async function backUpWithoutCut(stage: Stage, meanwhile: () => Promise<void>) {
   const { cluster } = stage;
-  const fault = { type: "error", code: "ENOSPC" } as const;
-  const disarms = cluster.nodes.map(({ machine }) =>
-    machine.disk.files.faults.add({ kind: "write", path: /^\/data\/raft\//, fault, times: 1e9 }),
-  );
   const coordinator = stage.holder(0);
-  const { calls } = coordinator.release.partsOf(coordinator.running as RunningNode).cluster.quorum
-    .parts;
+  const parts = coordinator.release.partsOf(coordinator.running as RunningNode);
+  const { KvError } = cluster.releases.checkout;
+  parts.front.recovery.cuts.take = () =>
+    Promise.reject(new KvError({ code: "DISK_FULL", message: "no log has room for a mark" }));
+  const { calls } = parts.cluster.quorum.parts;
   const call = calls.call.bind(calls);
   let phase: "starting" | "held" | "resumed" = "starting";
   const isHeld = (): boolean => phase === "held";
@@ -195,8 +194,6 @@ async function backUpOnFullLogs(stage: Stage, meanwhile: () => Promise<void>) {
     found = await backupContents((to) => backup(sdk, to, { timeoutMs: 60_000 }), readBackup);
   });
   await stage.until("the backup did without a cut", isHeld);
-  for (const disarm of disarms) disarm();
-  await stage.until("the cluster settled", () => unsettled(cluster) === undefined);
   await meanwhile();
   phase = "resumed";
   await done;
@@ -206,7 +203,7 @@ async function backUpOnFullLogs(stage: Stage, meanwhile: () => Promise<void>) {
 async function splitBetweenPins(stage: Stage): Promise<void> {
   const { cluster } = stage;
   const keys = await putKeys(stage, "default");
-  const found = await backUpOnFullLogs(stage, async () => {
+  const found = await backUpWithoutCut(stage, async () => {
     await grow(stage, 4);
     await stage.until("the cluster settled", () => unsettled(cluster) === undefined);
   });
@@ -216,7 +213,7 @@ async function splitBetweenPins(stage: Stage): Promise<void> {
 
 async function commitBetweenPins(stage: Stage): Promise<void> {
   const keys = tagsOfRanges(stage.cluster, 2);
-  const found = await backUpOnFullLogs(stage, () =>
+  const found = await backUpWithoutCut(stage, () =>
     stage.at(stage.holder(0), (client) =>
       client.retryUntilOk("create", (sdk) => createAll(sdk, keys)),
     ),
