@@ -13,7 +13,7 @@ function clusterOf(ordinals: number[], first: Partial<ClusterNodeStatus> = {}): 
 
 const FIVE = clusterOf([0, 1, 2, 3, 10]);
 const failure = (code: string, fields = {}): Error =>
-  Object.assign(new Error("it failed"), { code, outcome: "not-applied", ...fields });
+  Object.assign(new Error("it failed"), { code, outcome: "not-applied", metadata: {}, ...fields });
 
 /** The cluster takes the next of `views` whenever the command sleeps. */
 function stage(views: (ClusterStatus | undefined)[], ports: Partial<CliPorts> = {}) {

@@ -77,7 +77,7 @@ test("avoiding leaders is an effect of a slow disk", () => {
   const n3 = { troubles: [toTrouble({ kind: "slow-disk" })], avoidsLeading: "disk" };
   expect(diagnose([answerOf("n1", withNodes({ n3 }))]).causes).toMatchObject([
     {
-      meaning: "n3: its disk is slow.",
+      meaning: `n3: ${n3.troubles[0]?.meaning}.`,
       effects: [{ meaning: expect.stringContaining("n3 avoids leading") }],
     },
   ]);
