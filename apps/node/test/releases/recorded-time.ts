@@ -10,7 +10,14 @@ export function setClockAfter({ writtenAtMs }: Recording, elapsedMs = 1_000): vo
   const now = Date.now.bind(Date);
   const offsetMs = writtenAtMs + elapsedMs - now();
   const clock = vi.spyOn(Date, "now").mockImplementation(() => now() + offsetMs);
-  onTestFinished(() => clock.mockRestore());
+  // gRPC compares deadlines with `new Date()`. Vitest's own fake would stop the clock or let it lag.
+  const construct = (target: DateConstructor, args: unknown[]): Date =>
+    Reflect.construct(target, args.length > 0 ? args : [Date.now()]);
+  vi.stubGlobal("Date", new Proxy(Date, { construct }));
+  onTestFinished(() => {
+    vi.unstubAllGlobals();
+    clock.mockRestore();
+  });
 }
 
 export function unpackAtItsTime<Content extends Recording>(name: string, folder: string): Content {

@@ -34,15 +34,33 @@ function withStore(commit: string, body: (db: Bitcask, recorded: Collections) =>
   });
 }
 
-test.each(from("0.3.0"))("a collection of release $version has its defaults", ({ commit }) =>
-  withStore(commit, async (db) => {
-    const users = await openCollection(db, "users", USERS);
-    const { items } = await users.by.role.list({ prefix: ["user"] });
-    expect(items).toEqual([1, 2].map((id) => ({ id, email: `${id}@example.com`, role: "user" })));
-    await expect(users.insert({ id: 3, email: "1@example.com" })).rejects.toThrow("email");
-    await users.insert({ id: 3, email: "3@example.com" });
-    expect(await users.verify()).toMatchObject({ records: 3, problems: [] });
-  }),
+/** A release refuses a collection whose format it does not know, and so cannot damage it. */
+async function formatOf(db: Bitcask, name: string): Promise<number> {
+  return JSON.parse((await db.view({ values: "string" }).get(`${name}#definition`))!).format;
+}
+
+test.each(from("0.3.0"))(
+  "a collection of release $version has its defaults, and keeps its format",
+  ({ commit }) =>
+    withStore(commit, async (db) => {
+      const users = await openCollection(db, "users", USERS);
+      const { items } = await users.by.role.list({ prefix: ["user"] });
+      expect(items).toEqual([1, 2].map((id) => ({ id, email: `${id}@example.com`, role: "user" })));
+      await expect(users.insert({ id: 3, email: "1@example.com" })).rejects.toThrow("email");
+      await users.insert({ id: 3, email: "3@example.com" });
+      expect(await users.verify()).toMatchObject({ records: 3, problems: [] });
+      expect(await formatOf(db, "users")).toBe(1);
+
+      const admins = { fields: ["email"], where: { role: "admin" } } as const;
+      const partial = await openCollection(db, "users", {
+        ...USERS,
+        indexes: { admins },
+        build: false,
+      });
+      expect(await formatOf(db, "users")).toBe(4);
+      await partial.dropIndex("admins");
+      expect(await formatOf(db, "users")).toBe(1);
+    }),
 );
 
 // Up to 0.8.0, the migration was a bare function.
@@ -73,6 +91,7 @@ describe.each(from("0.4.0"))("a migration of release $version", ({ commit }) => 
       expect(await prices.get(1)).toEqual({ id: 1, amount: 100, shop: "b" });
       expect(await prices.by.shop.count({ prefix: ["a"] })).toBe(length - 1);
       expect(await prices.verify()).toMatchObject({ records: length, problems: [] });
+      expect(await formatOf(db, name)).toBe(3);
     }),
   );
 
