@@ -1,6 +1,7 @@
 import { mkdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
 import type { NodeError } from "../../src/model/node-error.js";
 import { failureOf } from "../support/rich-error.js";
 import { connect } from "../support/test-node.js";
@@ -170,7 +171,13 @@ test("a node is not admitted if its advertised address is unreachable or belongs
     const node = { nodeId: "bob", raftAddr: bob?.raftAddr ?? "", weightPercent: 100 };
     const joinToken = "0".repeat(32);
     const join = (grpcAddr: string) =>
-      failureOf(client.cluster.join({ joinToken, node: { ...node, grpcAddr } }));
+      failureOf(
+        client.cluster.join({
+          joinToken,
+          featureLevel: FEATURE_LEVEL,
+          node: { ...node, grpcAddr },
+        }),
+      );
     try {
       expect(await join(ada.address)).toMatchObject({ reason: "CLUSTER_STATE" });
       expect(await join(bob?.grpcAddr ?? "")).toMatchObject({ reason: "PEER_UNREACHABLE" });
