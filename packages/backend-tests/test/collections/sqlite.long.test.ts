@@ -45,9 +45,12 @@ const CONDITIONS: Record<string, string> = {
   pb: "(a in ('a', 9) or a is null)",
   pa: "u is null and v is null",
 };
-/** The first runs while an older program writes. The second would show if it ran twice. */
+/**
+ * The first runs while an older program writes. It always adds its field, so an update that omits
+ * that field makes it run again. The second would show if it ran twice.
+ */
 const MIGRATIONS: NamedMigration[] = [
-  { name: "first-tag", up: (row) => ({ ...row, c: row.tags[0] }), olderVersions: "allow" },
+  { name: "first-tag", up: (row) => ({ ...row, c: row.tags[0] ?? null }), olderVersions: "allow" },
   {
     name: "copy-u",
     up: (row) => ({ ...row, a: row.u, runs: (row.runs ?? 0) + 1 }),
@@ -76,7 +79,7 @@ type Row = {
   u: Value | null;
   a: Value | null;
   v?: Value;
-  c?: Value | undefined;
+  c?: Value | null;
   n?: { b: Value };
   tags: Value[];
 };
@@ -105,7 +108,7 @@ class Oracle {
           a,
           n,
           v = null,
-          tags: [c],
+          tags: [c = null],
         } = row;
         this.db.run("insert into r values(?, ?, ?, ?, ?, ?, ?, ?)", [
           id,
@@ -114,7 +117,7 @@ class Oracle {
           n?.b ?? null,
           JSON.stringify({ ...row, c }),
           v,
-          c ?? null,
+          c,
           a,
         ]);
         for (const tag of row.tags) this.db.run("insert into t values(?, ?)", [id, tag]);
