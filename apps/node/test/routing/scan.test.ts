@@ -110,7 +110,7 @@ test("a scan reads remote shards from a peer, and tries another peer if the firs
   cluster.shard(2).leader = 2;
   const pages = await cluster.settled(pagesOf(cluster.router(1), { pageSize: 7 }));
   expect(keysOf(pages)).toEqual(keys.map((one) => one.toString("hex")));
-  expect(new Set(cluster.calls)).toEqual(new Set(["1>2 scan", "1>3 scan"]));
+  expect(new Set(cluster.calls)).toEqual(new Set(["1>2 scanGroup", "1>2 scan", "1>3 scan"]));
 });
 
 test("a short scan of many shards needs few reads, and a slow reader buffers at most two pages per shard", async () => {
