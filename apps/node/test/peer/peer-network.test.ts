@@ -29,7 +29,7 @@ afterEach(async () => {
   for (const close of closing.splice(0)) await close();
 });
 
-async function startNodes(count: number, limits: Partial<PeerLimits> = {}, mayTrace = () => false) {
+async function startNodes(count: number, limits: Partial<PeerLimits> = {}) {
   const network = new MemoryNetwork();
   const clock = new VirtualClock();
   const nodes: Node[] = [];
@@ -38,7 +38,7 @@ async function startNodes(count: number, limits: Partial<PeerLimits> = {}, mayTr
     const lossy = new LossyTransport({ inner: network.transport(id), clock, random });
     const errors: object[] = [];
     const logger = { ...silentLogger, error: (fields: object) => errors.push(fields) };
-    const deps = { nodeNumber: id, transport: lossy, clock, random, logger, mayTrace };
+    const deps = { nodeNumber: id, transport: lossy, clock, random, logger };
     const peers = new PeerNetwork(deps, limits);
     const frames: string[] = [];
     const streams: string[] = [];
@@ -92,15 +92,13 @@ test("calls work in both directions, and responses may arrive in any order", asy
   expect(first.peers.stats.streamsOpened).toBe(1);
 });
 
-test("trace context is sent only once all nodes support it, and a node without tracing ignores it", async () => {
-  let mayTrace = false;
-  const { first } = await startNodes(2, {}, () => mayTrace);
+test("trace context is sent only with a traced call, and a node without tracing ignores it", async () => {
+  const { first } = await startNodes(2);
   const step = { traceparent: `00-${"a".repeat(32)}-${"b".repeat(16)}-01`, end: () => undefined };
   const scope = { ...LIMITS, trace: { begin: () => step } };
   const body = Buffer.from("x");
   // The refusal of a method that is not served shows its number on the wire.
-  await expect(first.peers.call(2, SCAN, body, scope)).rejects.toThrow("method 3 ");
-  mayTrace = true;
+  await expect(first.peers.call(2, SCAN, body, LIMITS)).rejects.toThrow("method 3 ");
   await expect(first.peers.call(2, SCAN, body, scope)).rejects.toThrow("method 131 ");
   expect(text(await first.peers.call(2, READ, body, scope))).toBe("2<1:x");
 });
