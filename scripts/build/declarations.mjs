@@ -28,13 +28,11 @@ const PER_FILE = ".declarations";
 const MANIFEST = JSON.parse(readFileSync("package.json", "utf8"));
 const IMPORTS_MAIN = process.argv.includes("--import-main");
 /** The entry points of the private packages that are bundled into the published ones. */
-const BUNDLED = Object.entries({
-  "@titan/backup": "packages/backup/src/index",
-  "@titan/kv-common": "packages/kv-common/src/index",
-  "@titan/kv-common/unstorage": "packages/kv-common/src/adapters/unstorage-driver",
-  "@titan/platform": "packages/platform/src/index",
-  "@titan/platform/option-table": "packages/platform/src/option-table",
-  "@titan/platform/testing": "packages/platform/src/testing/index",
+const BUNDLED = ["packages/backup", "packages/kv-common", "packages/platform"].flatMap((folder) => {
+  const { name, exports } = JSON.parse(readFileSync(join(ROOT, folder, "package.json"), "utf8"));
+  return Object.entries(exports)
+    .filter(([, source]) => source.endsWith(".ts"))
+    .map(([subpath, source]) => [name + subpath.slice(1), folder + source.slice(1, -".ts".length)]);
 });
 
 /** Returns the names of the entry points, such as "level/index" for dist/level/index.d.ts. */
