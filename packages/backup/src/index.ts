@@ -9,6 +9,7 @@ export type { ClusterConnection, Probe } from "./model/connection.js";
 export {
   BackupError,
   type BackupErrorCode,
+  type BackupErrorReason,
   isBackupError,
   type Outcome,
 } from "./model/errors.js";

@@ -26,7 +26,7 @@ export type BackupErrorCode =
 export type Outcome = "not-applied" | "unknown";
 
 /** The cause of a failed restore, where its code has several. */
-type Reason =
+export type BackupErrorReason =
   /** A later restore of the same keyspace has taken over. */
   | "RESTORE_SUPERSEDED"
   /** The retention of a continuous backup has removed files that the restore was reading. */
@@ -35,7 +35,7 @@ type Reason =
 interface BackupErrorOptions {
   readonly cause?: unknown;
   readonly outcome?: Outcome;
-  readonly reason?: Reason | undefined;
+  readonly reason?: BackupErrorReason | undefined;
 }
 
 export class BackupError extends Error {
@@ -43,7 +43,7 @@ export class BackupError extends Error {
   readonly code: BackupErrorCode;
   /** `"unknown"` if a restore had begun to write to the cluster. */
   readonly outcome: Outcome;
-  readonly reason: Reason | undefined;
+  readonly reason: BackupErrorReason | undefined;
 
   constructor(code: BackupErrorCode, message: string, options: BackupErrorOptions = {}) {
     super(message, options);

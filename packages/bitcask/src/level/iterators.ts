@@ -203,7 +203,7 @@ const ResourceSnapshot = AbstractSnapshot as unknown as new (options: object) =>
 /** What `db.snapshot()` gives: the store's snapshot, released when it is closed. */
 export class BitcaskLevelSnapshot extends ResourceSnapshot {
   /** The store's snapshot, which reads go through. */
-  readonly source: AnySnapshot;
+  readonly source: Snapshot | SharedSnapshot<Uint8Array, Uint8Array>;
 
   /** @internal @param options as abstract-level hands them over: they name the owner */
   constructor(options: object, source: AnySnapshot) {

@@ -8,6 +8,7 @@ export {
   type BackupEntry,
   BackupError,
   type BackupErrorCode,
+  type BackupErrorReason,
   type BackupInput,
   type BackupKeyspace,
   type BackupManifest,
