@@ -61,9 +61,9 @@ export class KeyvTitan extends EventEmitter {
    * keys are read, and removed by a write. @default only if the value looks like Keyv's JSON
    */
   declare legacyKeys?: boolean | undefined;
-  readonly #namespaces = new KeyvNamespaces(this);
-  readonly #ownsClient: boolean;
-  #storedMarker: string | undefined;
+  private readonly namespaces = new KeyvNamespaces(this);
+  private readonly ownsClient: boolean;
+  private storedMarker: string | undefined;
 
   /**
    * @param client a client, which the caller closes, or the options for one that `disconnect`
@@ -77,7 +77,7 @@ export class KeyvTitan extends EventEmitter {
         'expected a client or client options, such as { endpoints: ["host:7420"] }',
       );
     }
-    this.#ownsClient = !isClient(client);
+    this.ownsClient = !isClient(client);
     this.client = isClient(client)
       ? client.withValues("string")
       : new TitanClient({ ...client, keys: "string", values: "string" });
@@ -91,9 +91,9 @@ export class KeyvTitan extends EventEmitter {
    */
   async get(key: string): Promise<string | undefined> {
     try {
-      return await this.#read(key);
+      return await this.read(key);
     } catch (error) {
-      this.#namespaces.report(error);
+      this.namespaces.report(error);
       throw error;
     }
   }
@@ -101,10 +101,10 @@ export class KeyvTitan extends EventEmitter {
   /** Reads each key separately, so the values do not form a consistent snapshot. */
   async getMany(keys: readonly string[]): Promise<(string | undefined)[]> {
     keys = mapList(keys, "keys", (key) => key);
-    const stored = keys.map((key) => this.#namespaces.storedKey(key));
+    const stored = keys.map((key) => this.namespaces.storedKey(key));
     // Read the legacy entries first. A concurrent write adds the prefixed entry before it removes the
     // legacy one, so reading in this order finds at least one of them.
-    const legacy = await this.#readLegacy(keys);
+    const legacy = await this.readLegacy(keys);
     const values = await this.client.getMany(stored);
     return keys.map((key, at) => values[at] ?? legacy.get(key));
   }
@@ -114,9 +114,9 @@ export class KeyvTitan extends EventEmitter {
    * @throws TypeError if `value` is not a string; ClientError
    */
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
-    const entry = toPut(this.#namespaces.storedKey(key), value, ttl);
+    const entry = toPut(this.namespaces.storedKey(key), value, ttl);
     if (entry === undefined) await this.delete(key);
-    else if (this.#namespaces.mayBeLegacy(key) || this.#newMarker([entry]))
+    else if (this.namespaces.mayBeLegacy(key) || this.newMarker([entry]))
       await this.setMany([{ key, value, ttl }]);
     else await this.client.put(entry.key, entry.value, { ttlMs: entry.ttlMs });
     return true;
@@ -129,16 +129,16 @@ export class KeyvTitan extends EventEmitter {
     const puts: (PutEntry<string> & { key: string })[] = [];
     const expired: string[] = [];
     for (const entry of latest.values()) {
-      const key = this.#namespaces.storedKey(entry.key);
+      const key = this.namespaces.storedKey(entry.key);
       const put = toPut(key, entry.value, entry.ttl);
       if (put === undefined) expired.push(key);
       else puts.push(put);
     }
-    const marker = this.#newMarker(puts);
+    const marker = this.newMarker(puts);
     await this.client.putMany(marker ? [{ ...marker, ttlMs: MARKER_TTL_MS }, ...puts] : puts);
-    if (marker) this.#storedMarker = marker.key;
+    if (marker) this.storedMarker = marker.key;
     try {
-      await this.#remove(expired, [...latest.keys()]);
+      await this.remove(expired, [...latest.keys()]);
     } catch (error) {
       throw puts.length > 0 ? partlyDone(error) : error;
     }
@@ -147,19 +147,19 @@ export class KeyvTitan extends EventEmitter {
 
   /** @returns whether the key existed */
   async delete(key: string): Promise<boolean> {
-    if (this.#namespaces.mayBeLegacy(key)) return this.deleteMany([key]);
-    return this.client.delete(this.#namespaces.storedKey(key));
+    if (this.namespaces.mayBeLegacy(key)) return this.deleteMany([key]);
+    return this.client.delete(this.namespaces.storedKey(key));
   }
 
   /** @returns whether any of the keys existed */
   async deleteMany(keys: readonly string[]): Promise<boolean> {
     keys = mapList(keys, "keys", (key) => key);
-    const stored = keys.map((key) => this.#namespaces.storedKey(key));
-    return this.#remove(stored, keys);
+    const stored = keys.map((key) => this.namespaces.storedKey(key));
+    return this.remove(stored, keys);
   }
 
   async has(key: string): Promise<boolean> {
-    return (await this.#read(key)) !== undefined;
+    return (await this.read(key)) !== undefined;
   }
 
   async hasMany(keys: readonly string[]): Promise<boolean[]> {
@@ -171,7 +171,7 @@ export class KeyvTitan extends EventEmitter {
    * @throws TypeError if Keyv instances with different namespaces share this adapter
    */
   async clear(): Promise<void> {
-    const scope = this.#namespaces.scopeToClear();
+    const scope = this.namespaces.scopeToClear();
     const keys = this.client.view({ keys: "bytes" }).keys({ prefix: scope.prefix });
     const ranges: { gte: Uint8Array; lte: Uint8Array }[] = [];
     let range: (typeof ranges)[number] | undefined;
@@ -180,7 +180,7 @@ export class KeyvTitan extends EventEmitter {
       else if (range === undefined) ranges.push((range = { gte: key, lte: key }));
       else range.lte = key;
     }
-    const hasDeleted = await this.#remove([], this.#namespaces.knownLegacyKeys());
+    const hasDeleted = await this.remove([], this.namespaces.knownLegacyKeys());
     await clearRanges(this.client, ranges).catch((error: unknown) => {
       throw hasDeleted ? partlyDone(error) : error;
     });
@@ -191,8 +191,8 @@ export class KeyvTitan extends EventEmitter {
    * keys. The known legacy entries of the namespace follow at the end.
    */
   async *iterator(namespace?: string): AsyncGenerator<[string, string], void, undefined> {
-    const scope = this.#namespaces.scopeToIterate(namespace);
-    const legacy = new Set(namespace ? this.#namespaces.knownLegacyKeys() : []);
+    const scope = this.namespaces.scopeToIterate(namespace);
+    const legacy = new Set(namespace ? this.namespaces.knownLegacyKeys() : []);
     const entries = this.client.view({ keys: "string" }).entries({ prefix: scope.prefix });
     for await (const [key, entry] of scope.name(entries, (one) => one.key)) {
       if (key === undefined) continue;
@@ -207,32 +207,32 @@ export class KeyvTitan extends EventEmitter {
 
   /** Closes the client when it is the adapter's own. Idempotent. */
   async disconnect(): Promise<void> {
-    if (this.#ownsClient) await this.client.close();
+    if (this.ownsClient) await this.client.close();
   }
 
-  #newMarker(puts: readonly { readonly key: string }[]) {
-    const marker = this.#namespaces.markerFor(puts);
-    return marker?.key === this.#storedMarker ? undefined : marker;
+  private newMarker(puts: readonly { readonly key: string }[]) {
+    const marker = this.namespaces.markerFor(puts);
+    return marker?.key === this.storedMarker ? undefined : marker;
   }
 
-  async #read(key: string): Promise<string | undefined> {
-    if (this.#namespaces.mayBeLegacy(key)) return (await this.getMany([key]))[0];
-    return this.client.get(this.#namespaces.storedKey(key));
+  private async read(key: string): Promise<string | undefined> {
+    if (this.namespaces.mayBeLegacy(key)) return (await this.getMany([key]))[0];
+    return this.client.get(this.namespaces.storedKey(key));
   }
 
   /** Deletes the `stored` keys, and the legacy entries of `keys`. */
-  async #remove(stored: readonly string[], keys: readonly string[]): Promise<boolean> {
-    const legacy = await this.#readLegacy(keys);
+  private async remove(stored: readonly string[], keys: readonly string[]): Promise<boolean> {
+    const legacy = await this.readLegacy(keys);
     return deleteEach([...legacy.keys(), ...stored], (key) => this.client.delete(key));
   }
 
-  async #readLegacy(keys: readonly string[]): Promise<Map<string, string>> {
+  private async readLegacy(keys: readonly string[]): Promise<Map<string, string>> {
     const found = new Map<string, string>();
     const read = async (key: string): Promise<void> => {
-      const value = this.#namespaces.acceptLegacy(key, await getIfReadable(this.client, key));
+      const value = this.namespaces.acceptLegacy(key, await getIfReadable(this.client, key));
       if (value !== undefined) found.set(key, value);
     };
-    const candidates = keys.filter((key) => this.#namespaces.mayBeLegacy(key));
+    const candidates = keys.filter((key) => this.namespaces.mayBeLegacy(key));
     while (candidates.length > 0) await Promise.all(candidates.splice(-MAX_LEGACY_READS).map(read));
     return found;
   }

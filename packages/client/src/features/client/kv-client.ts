@@ -131,11 +131,12 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   readonly quotas: QuotaAdmin;
   /** This is not public API, but the backup entry point reads it. */
   readonly shared: View<V, K>;
-  readonly #codec: MessageCodec<V, K>;
-  readonly #settings: ViewSettings<V>;
+  private readonly codec: MessageCodec<V, K>;
 
-  constructor(shared: Shared, settings: ViewSettings<V>) {
-    this.#settings = settings;
+  constructor(
+    shared: Shared,
+    private readonly settings: ViewSettings<V>,
+  ) {
     const { values, keys, keyspace } = settings;
     const { maxMessageBytes } = shared.caller.options;
     const codec = new MessageCodec<V, K>(values, keys, maxMessageBytes, keyspace);
@@ -145,7 +146,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     this.admin = shared.admin;
     this.alter = shared.alter;
     this.quotas = shared.quotas;
-    this.#codec = codec;
+    this.codec = codec;
     const origin: Origin = {
       owner: shared.caller,
       keyspace,
@@ -162,7 +163,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
 
   async put(key: Key, value: V, options?: api.PutOptions): Promise<api.WriteResult> {
     checkOptions(options, PUT_OPTIONS, "put()");
-    const request = this.#codec.put(key, value, options?.ttlMs, writeQuorum(options));
+    const request = this.codec.put(key, value, options?.ttlMs, writeQuorum(options));
     const policy = options?.retryUnknown === true ? REPEATABLE_WRITE : undefined;
     const { answer } = await this.shared.caller.call("put", request, options, policy);
     return { revision: answer.revision };
@@ -171,13 +172,13 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   async get(key: Key, options?: api.GetOptions): Promise<V | undefined> {
     checkOptions(options, READ_OPTIONS, "get()");
     const bytes = keyToBytes(key);
-    const { answer } = await this.#read(bytes, options);
-    return answer.found ? this.#codec.decode(answer.value, bytes) : undefined;
+    const { answer } = await this.read(bytes, options);
+    return answer.found ? this.codec.decode(answer.value, bytes) : undefined;
   }
 
   async has(key: Key, options?: api.GetOptions): Promise<boolean> {
     checkOptions(options, READ_OPTIONS, "has()");
-    return (await this.#read(keyToBytes(key), options)).answer.found;
+    return (await this.read(keyToBytes(key), options)).answer.found;
   }
 
   async getMany(
@@ -186,7 +187,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   ): Promise<(V | undefined)[]> {
     options ??= {};
     checkOptions(options, GET_MANY_OPTIONS, "getMany()");
-    const valueOf = this.#codec.resultDecoder(options);
+    const valueOf = this.codec.resultDecoder(options);
     const consistent = options.consistent ?? false;
     if (typeof consistent !== "boolean") throw new TypeError("consistent must be true or false");
     const all = mapList(keys, "keys", keyToBytes);
@@ -195,7 +196,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
       return all.map((key, at) => valueOf(key, results[at] as GetResponse));
     }
     const get = async (key: Uint8Array, one: api.GetOptions) =>
-      valueOf(key, (await this.#read(key, one)).answer);
+      valueOf(key, (await this.read(key, one)).answer);
     return forMany(this.shared.caller, all, get, options);
   }
 
@@ -209,7 +210,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     const prepare = (entry: api.PutEntry<V>): PutRequest => {
       checkOptions(entry, ENTRY_FIELDS, "an entry of putMany()");
       const { key, value, ttlMs = options.ttlMs } = entry;
-      return this.#codec.put(key, value, ttlMs, quorum);
+      return this.codec.put(key, value, ttlMs, quorum);
     };
     // An invalid entry is refused before anything is written.
     const puts = listEntries<api.PutEntry<V>, Key, V, PutRequest>(entries, prepare);
@@ -219,8 +220,8 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   async getEntry(key: Key, options?: api.GetOptions): Promise<api.Entry<V, K> | undefined> {
     checkOptions(options, READ_OPTIONS, "getEntry()");
     const bytes = keyToBytes(key);
-    const { found, value, revision, ttlMs, versions } = (await this.#read(bytes, options)).answer;
-    return found ? this.#codec.entry({ key: bytes, value, revision, ttlMs, versions }) : undefined;
+    const { found, value, revision, ttlMs, versions } = (await this.read(bytes, options)).answer;
+    return found ? this.codec.entry({ key: bytes, value, revision, ttlMs, versions }) : undefined;
   }
 
   async delete(key: Key, options?: api.DeleteOptions): Promise<boolean> {
@@ -238,7 +239,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     options?: api.BatchOptions,
   ): Promise<api.BatchResult> {
     checkOptions(options, BATCH_OPTIONS, "batch()");
-    const request = this.#codec.batch(operations, options?.allowNonAtomic);
+    const request = this.codec.batch(operations, options?.allowNonAtomic);
     request.quorum = writeQuorum(options);
     if (request.operations.length === 0) {
       this.shared.caller.checkCallable(options);
@@ -269,7 +270,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   async snapshot(options?: api.CallOptions): Promise<Snapshot<V, K>> {
     checkOptions(options, CALL_OPTIONS, "snapshot()");
     const { snapshots, keyspace } = this.shared;
-    return new ClientSnapshot(await snapshots.open(keyspace, options), this.#settings);
+    return new ClientSnapshot(await snapshots.open(keyspace, options), this.settings);
   }
 
   async increment(
@@ -288,12 +289,12 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
 
   async expire(key: Key, ttlMs: number, options?: api.CallOptions): Promise<boolean> {
     checkOptions(options, CALL_OPTIONS, "expire()");
-    return this.#setTtl(key, checkInteger(ttlMs, "ttlMs", 1), options);
+    return this.setTtl(key, checkInteger(ttlMs, "ttlMs", 1), options);
   }
 
   async persist(key: Key, options?: api.CallOptions): Promise<boolean> {
     checkOptions(options, CALL_OPTIONS, "persist()");
-    return this.#setTtl(key, 0, options);
+    return this.setTtl(key, 0, options);
   }
 
   take(options: TakeOptions): Promise<api.Entry<V, K>[]> {
@@ -309,16 +310,16 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   }
 
   entries(options?: api.WithQuorum<RangeOptions>): AsyncIterableIterator<api.Entry<V, K>> {
-    return readRange(this.shared, "entries", options, (found) => this.#codec.entry(found));
+    return readRange(this.shared, "entries", options, (found) => this.codec.entry(found));
   }
 
   keys(options?: api.WithQuorum<RangeOptions>): AsyncIterableIterator<K> {
-    return readRange(this.shared, "keys", options, ({ key }) => this.#codec.key(key));
+    return readRange(this.shared, "keys", options, ({ key }) => this.codec.key(key));
   }
 
   values(options?: api.WithQuorum<RangeOptions>): AsyncIterableIterator<V> {
     return readRange(this.shared, "values", options, ({ key, value }) =>
-      this.#codec.decode(value, key),
+      this.codec.decode(value, key),
     );
   }
 
@@ -334,7 +335,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   ): AsyncIterable<api.KeyEntry<K> | api.Entry<V, K>> {
     checkOptions(options, SCAN_OPTIONS, "scan()");
     const toRow = (found: KeyValue) =>
-      options.keysOnly ? this.#codec.keyEntry(found) : this.#codec.entry(found);
+      options.keysOnly ? this.codec.keyEntry(found) : this.codec.entry(found);
     const source = ClientSnapshot.sourceOf(options, this.shared.keyspace) ?? this.shared;
     return { [Symbol.asyncIterator]: () => scanRange(source, options, toRow) };
   }
@@ -351,25 +352,25 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
 
   async mirror(options: MirrorOptions = {}): Promise<Mirror<V>> {
     // The mirror uses string keys, because a Map would compare byte arrays by identity.
-    const view = new KvClient<V, string>(this.shared, { ...this.#settings, keys: "string" });
+    const view = new KvClient<V, string>(this.shared, { ...this.settings, keys: "string" });
     return LiveMirror.open(view.shared, options);
   }
 
   async lock(key: Key, options: LockOptions = {}): Promise<Lock> {
-    return this.#locking(key, options, acquire);
+    return this.locking(key, options, acquire);
   }
 
   async tryLock(key: Key, options: LockOptions = {}): Promise<Lock | undefined> {
-    return this.#locking(key, options, tryAcquire);
+    return this.locking(key, options, tryAcquire);
   }
 
   election(key: Key): Election {
-    return createElection(retainKey(key), this.shared.caller, this.#lockDeps());
+    return createElection(retainKey(key), this.shared.caller, this.lockDeps());
   }
 
   lease(options: LeaseOptions = {}): Lease<V> {
     checkOptions(options, LEASE_OPTIONS, "lease()");
-    const encode = (value: V): Uint8Array => this.#codec.value(value);
+    const encode = (value: V): Uint8Array => this.codec.value(value);
     const bytes: KvClient<Uint8Array, Key> = this.view({ values: "bytes", keys: "bytes" });
     const calls: LeaseCalls = {
       cas: bytes.cas.bind(bytes),
@@ -379,7 +380,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
         checkOptions(call, { ...WRITE_OPTIONS, retryUnknown: true }, "put()");
         const retryUnknown = call?.retryUnknown === true;
         const policy = { writes: true, retryUnknown, needsRaftFor: "a lease", answersLate: true };
-        const request = bytes.#codec.put(key, value, call?.ttlMs);
+        const request = bytes.codec.put(key, value, call?.ttlMs);
         // Only its revision identifies a put that has timed out, so the cleanup needs the answer.
         request.lateAnswerMs = LATE_ANSWER_MS;
         return (await this.shared.caller.call("put", request, call, policy)).answer;
@@ -403,17 +404,17 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
 
   async status(endpoint?: string, options?: StatusOptions): Promise<NodeStatus> {
     const request = statusRequest(options);
-    const target = endpoint === undefined ? undefined : this.#knownAddress(endpoint);
+    const target = endpoint === undefined ? undefined : this.knownAddress(endpoint);
     const found = await this.shared.caller.call("getStatus", request, options, READ, target);
     return nodeStatus(found.endpoint, found.answer);
   }
 
   view(options: api.ViewOptions & { readonly values?: ValuesOption | undefined } = {}): never {
     checkOptions(options, VIEW_OPTIONS, "view()");
-    const { values, keys = this.#settings.keys, keyspace } = options;
+    const { values, keys = this.settings.keys, keyspace } = options;
     // The overloads in api.ts work out the types.
     return new KvClient(this.shared, {
-      values: values === undefined ? this.#settings.values : resolveValues(values),
+      values: values === undefined ? this.settings.values : resolveValues(values),
       keys: checkKeysOption(keys),
       keyspace: keyspace === undefined ? this.shared.keyspace : checkKeyspaceName(keyspace),
       closesConnections: false,
@@ -421,12 +422,12 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   }
 
   withValues(values: ValuesOption): never {
-    return new KvClient(this.shared, { ...this.#settings, values: resolveValues(values) }) as never;
+    return new KvClient(this.shared, { ...this.settings, values: resolveValues(values) }) as never;
   }
 
   keyspace(name: string): api.TitanClient<V, K> {
     return new KvClient<V, K>(this.shared, {
-      ...this.#settings,
+      ...this.settings,
       keyspace: checkKeyspaceName(name),
     });
   }
@@ -440,14 +441,14 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   }
 
   close(): Promise<void> {
-    return this.#settings.closesConnections ? this.shared.caller.close() : Promise.resolve();
+    return this.settings.closesConnections ? this.shared.caller.close() : Promise.resolve();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
   }
 
-  async #locking<Result>(
+  private async locking<Result>(
     key: Key,
     options: LockOptions,
     takeLock: (request: LockRequest, scope: CallScope, deps: LockDeps) => Promise<Result>,
@@ -456,33 +457,33 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     const request = { key: retainKey(key), ttlMs: leaseTtlOf(options) };
     const scope = this.shared.caller.openScope(options);
     try {
-      return await takeLock(request, scope, this.#lockDeps());
+      return await takeLock(request, scope, this.lockDeps());
     } finally {
       scope.finish();
     }
   }
 
-  #lockDeps(): LockDeps & { readonly calls: api.TitanClient } {
+  private lockDeps(): LockDeps & { readonly calls: api.TitanClient } {
     const { context, cleanupDeps } = this.shared.caller;
     const calls = this.view({ values: "string", keys: "bytes" });
     const { lockQueues: queues, keyspace } = this.shared;
     return { ...cleanupDeps, calls, random: context.random, queues, keyspace };
   }
 
-  #read(key: Uint8Array, options: api.GetOptions | undefined) {
+  private read(key: Uint8Array, options: api.GetOptions | undefined) {
     const { keyspace } = this.shared;
     const read = freshness(options ?? {}, keyspace);
     const request = { key, keyspace, read, quorum: readQuorum(options) };
     return this.shared.caller.call("get", request, options);
   }
 
-  async #setTtl(key: Key, ttlMs: number, options?: api.CallOptions): Promise<boolean> {
+  private async setTtl(key: Key, ttlMs: number, options?: api.CallOptions): Promise<boolean> {
     const { keyspace } = this.shared;
     const request = { key: keyToBytes(key), ttlMs, keyspace, writeId: undefined };
     return (await this.shared.caller.call("expire", request, options)).answer.existed;
   }
 
-  #knownAddress(text: string): string {
+  private knownAddress(text: string): string {
     const { address } = parseEndpoint(text);
     const { endpoints } = this.shared.caller.options;
     if (endpoints.some((each) => each.address === address)) return address;
