@@ -47,6 +47,11 @@ test("a cut that fails although the disks have room is not replaced by unordered
   await expect(pinWithoutCut("TIMED_OUT", false).pins).rejects.toMatchObject({ code: "TIMED_OUT" });
 });
 
+test("a cut that is lost on low disks is tried again, and not replaced by unordered pins", async () => {
+  const { pins } = pinWithoutCut("PEER_UNREACHABLE", true);
+  await expect(pins).rejects.toMatchObject({ code: "PEER_UNREACHABLE" });
+});
+
 test.each([
   ["has committed between the probes", { lastCommit: 9 }],
   ["is prepared", { hasPrepared: true }],
