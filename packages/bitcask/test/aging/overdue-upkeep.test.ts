@@ -99,6 +99,31 @@ describe.each(INDEX_MODES)("with a %s index", (index) => {
   });
 });
 
+test("on a full disk, a write waits for a merge no longer than the store's maxWaitMs", async () => {
+  const fixture = new StoreFixture();
+  await fillWithGarbage(await fixture.open(WITHOUT_MERGES));
+  const resumeMerge = stallMerge();
+  const options = { ...SMALL_FILES, mergesBeforeWrites: false, minSpareBytes: 0, maxWaitMs: 100 };
+  const db = await fixture.open(options);
+  await db.put("other", "value");
+  while (!db.stats().merge.isRunning) await fixture.clock.advanceAsync(100);
+  fixture.fileSystem.capacityBytes = fixture.fileSystem.snapshot().usedBytes();
+  const onFailure = vi.fn();
+  const writing = db.put("large", "x".repeat(20_000)).catch(onFailure);
+
+  await fixture.clock.advanceAsync(50);
+  expect(onFailure).not.toHaveBeenCalled();
+  await fixture.clock.advanceAsync(200);
+  await writing;
+
+  expect(onFailure.mock.calls).toMatchObject([[{ code: "BITCASK_DISK_FULL", outcome: "not-applied" }]]);
+  expect(db.stats().merge).toMatchObject({ isRunning: true, completedSteps: 0 });
+  fixture.fileSystem.capacityBytes = Number.POSITIVE_INFINITY;
+  resumeMerge();
+  await db.close();
+  expect(fixture.clock.timerCount).toBe(0);
+});
+
 test("opening a large store waits for only a part of a pass", async () => {
   const machine = new AgingMachine({ sync: "never", dataFileMaxBytes: 8 * MIB, autoMerge: false });
   const filling = await machine.start();
