@@ -115,3 +115,9 @@ test(":memory: is no directory in a custom file system either", async () => {
   const refusal = { code: "BITCASK_INCOMPATIBLE" };
   await expect(Bitcask.open(MEMORY, { ports })).rejects.toMatchObject(refusal);
 });
+
+test("a directory of that name that cannot be listed is not taken for empty", async () => {
+  const fileSystem = new MemoryFileSystem();
+  vi.spyOn(fileSystem, "list").mockRejectedValue(Object.assign(new Error("EIO"), { code: "EIO" }));
+  await expect(Bitcask.open(MEMORY, { ports: { fileSystem } })).rejects.toThrow("EIO");
+});

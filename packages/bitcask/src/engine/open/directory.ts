@@ -8,6 +8,7 @@ import {
   DirectoryLock,
   type FileSystem,
   isHeldOpen,
+  posixCode,
   type Random,
   randomHex,
   readSmallFile,
@@ -66,7 +67,11 @@ export function dataFileId(name: string): number | undefined {
  */
 export async function assertNoStoreNamedMemory(fileSystem: FileSystem): Promise<void> {
   const directory = absolutePath(fileSystem, `./${MEMORY}`);
-  const names = await fileSystem.list(directory).catch(() => []);
+  const names = await fileSystem.list(directory).catch((error: unknown) => {
+    // A directory that cannot be listed may hold a store.
+    if (["EACCES", "EMFILE", "ENFILE", "EIO"].includes(posixCode(error) ?? "")) throw error;
+    return [];
+  });
   if (!names.some((name) => name === MANIFEST_NAME || DATA_NAME.test(name))) return;
   const message =
     `"${MEMORY}" is a new store in memory, but there is a store in the directory ${directory}; ` +
