@@ -25,7 +25,8 @@ async function stored(
   state: string,
   options: Pick<BitcaskOptions, "readOnly" | "maxValueBytes"> = {},
 ) {
-  const settings = { values: "string", ports: { fileSystem: new MemoryFileSystem() } } as const;
+  const fileSystem = new MemoryFileSystem();
+  const settings = { values: "string", ports: { fileSystem } } as const;
   {
     await using writer = await Bitcask.open("/db", settings);
     await writer.putMany(Object.entries(STATES[state]!));
@@ -37,7 +38,7 @@ async function stored(
     openCollection(db, "c", { schema: Item, key: "id", indexes, migrations, build });
   const editDefinition = (fields: object) =>
     db.update("c#definition", (text) => JSON.stringify({ ...JSON.parse(text!), ...fields }));
-  return { db, deploy, editDefinition };
+  return { db, fileSystem, deploy, editDefinition };
 }
 
 beforeEach(() => void vi.spyOn(process, "emitWarning").mockReturnValue());
@@ -89,6 +90,14 @@ test("a name for which the store has no room can wait, unless it refuses older v
   await expect(deploy([refuse("cents", toCents)])).rejects.toMatchObject({
     code: "BITCASK_VALUE_TOO_LARGE",
   });
+});
+
+test("a name can also wait while the disk is full", async () => {
+  const { db, fileSystem, deploy } = await stored("ready");
+  fileSystem.capacityBytes = 0;
+  await expect(db.put("other", "x".repeat(100))).rejects.toMatchObject({ code: "BITCASK_DISK_FULL" });
+  expect((await (await deploy([allow("cents", toCents)])).list()).items).toEqual(MIGRATED);
+  await expect(deploy([refuse("cents", toCents)])).rejects.toMatchObject({ code: "BITCASK_DISK_FULL" });
 });
 
 test("a stored oldestWriter keeps an older program from making the migration run again", async () => {

@@ -7,6 +7,7 @@
  * 3. Their results and the defaults of indexed fields are stored.
  * 4. The new indexes are built.
  */
+import { classifyError } from "@titan/kv-common";
 import { type Definition, OLDEST_FORMAT, type StoredDefinition } from "../format/definition.js";
 import { describeMigration, withDeclarations } from "../format/migration-list.js";
 import {
@@ -19,7 +20,6 @@ import type { BuildOptions } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
 import {
   type Context,
-  exceedsQuota,
   isReadOnly,
   type TextTransaction,
   warnOnce,
@@ -157,7 +157,7 @@ async function register(
     }
     // Names that refuse no program can wait until the store has room for them.
     const canWait =
-      (exceedsLimit(error) || exceedsQuota(error)) &&
+      (exceedsLimit(error) || classifyError(error).kind === "full") &&
       context.codec.migrations.every(({ olderVersions }) => olderVersions === "allow");
     if (canWait && definition && !lacking && !needsCheck(definition)) return definition.stored;
     if (!isReadOnly(error)) throw error;
