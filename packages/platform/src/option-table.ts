@@ -4,7 +4,7 @@
  */
 
 /**
- * Throws if the value is invalid. Each package has its own checks, to keep its released messages.
+ * Throws if the value is invalid. Each package has its own checks and messages.
  */
 export type Check<Value> = (name: string, value: Value) => void;
 

@@ -14,7 +14,7 @@ const MAX_SPOTS = 3;
 export function contentionRows({ contention }: NodeStatus, withKeys: boolean): Row[] {
   if (contention === undefined) {
     return withKeys
-      ? [["hot keys", "unknown: this node is starting or runs an older release"]]
+      ? [["hot keys", "unknown: this node is starting"]]
       : [];
   }
   const { spots, keys, missingNodes } = contention;

@@ -169,8 +169,8 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   /**
    * Takes a snapshot, which has every write that was acknowledged before the call. It reads any
    * keys and ranges at that instant, and blocks no writer. The options bound only this call.
-   * @throws ClientError `CLIENT_RESOURCE_EXHAUSTED` if too many are open, `CLIENT_UNIMPLEMENTED`
-   *   below feature level 7, and the reason `NEEDS_CONSENSUS` in a quorum keyspace
+   * @throws ClientError `CLIENT_RESOURCE_EXHAUSTED` if too many are open, and the reason
+   *   `NEEDS_CONSENSUS` in a quorum keyspace
    * @example await using snapshot = await client.snapshot(); await snapshot.getMany(["a", "b"]);
    */
   snapshot(options?: CallOptions): Promise<Snapshot<V, K>>;
