@@ -95,9 +95,13 @@ test("a name for which the store has no room can wait, unless it refuses older v
 test("a name can also wait while the disk is full", async () => {
   const { db, fileSystem, deploy } = await stored("ready");
   fileSystem.capacityBytes = 0;
-  await expect(db.put("other", "x".repeat(100))).rejects.toMatchObject({ code: "BITCASK_DISK_FULL" });
+  await expect(db.put("other", "x".repeat(100))).rejects.toMatchObject({
+    code: "BITCASK_DISK_FULL",
+  });
   expect((await (await deploy([allow("cents", toCents)])).list()).items).toEqual(MIGRATED);
-  await expect(deploy([refuse("cents", toCents)])).rejects.toMatchObject({ code: "BITCASK_DISK_FULL" });
+  await expect(deploy([refuse("cents", toCents)])).rejects.toMatchObject({
+    code: "BITCASK_DISK_FULL",
+  });
 });
 
 test("a stored oldestWriter keeps an older program from making the migration run again", async () => {

@@ -13,9 +13,7 @@ const MAX_SPOTS = 3;
 
 export function contentionRows({ contention }: NodeStatus, withKeys: boolean): Row[] {
   if (contention === undefined) {
-    return withKeys
-      ? [["hot keys", "unknown: this node is starting"]]
-      : [];
+    return withKeys ? [["hot keys", "unknown: this node is starting"]] : [];
   }
   const { spots, keys, missingNodes } = contention;
   const textOf = (spot: HotSpot): string => printable(Buffer.from(spotText(spot)));

@@ -116,7 +116,9 @@ test("on a full disk, a write waits for a merge no longer than the store's maxWa
   await fixture.clock.advanceAsync(200);
   await writing;
 
-  expect(onFailure.mock.calls).toMatchObject([[{ code: "BITCASK_DISK_FULL", outcome: "not-applied" }]]);
+  expect(onFailure.mock.calls).toMatchObject([
+    [{ code: "BITCASK_DISK_FULL", outcome: "not-applied" }],
+  ]);
   expect(db.stats().merge).toMatchObject({ isRunning: true, completedSteps: 0 });
   fixture.fileSystem.capacityBytes = Number.POSITIVE_INFINITY;
   resumeMerge();
