@@ -29,7 +29,8 @@ const ROWS_PER_STEP = 100;
 const idOf = (row: Row) => row["id"] as string | number;
 
 function assign(fields: Row): Change {
-  return (rows, row) => rows.patch(idOf(row), fields);
+  const given = Object.entries(fields).filter(([, value]) => value !== undefined);
+  return (rows, row) => rows.patch(idOf(row), Object.fromEntries(given));
 }
 
 async function remove(rows: Rows, row: Row): Promise<Row> {
@@ -93,7 +94,7 @@ export class Operations implements CustomAdapter {
       for (const [field, delta] of Object.entries(request.increment)) {
         sums[field] = Number(row[field] ?? 0) + delta;
       }
-      return rows.patch(idOf(row), { ...sums, ...request.set });
+      return assign({ ...sums, ...request.set })(rows, row);
     });
   }
 

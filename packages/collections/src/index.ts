@@ -28,6 +28,7 @@ export type {
   UniqueIndex,
 } from "./model/api.js";
 export { CollectionError, type CollectionErrorCode, isCollectionError } from "./model/errors.js";
+export { REMOVE } from "./model/remove.js";
 export { openCollection } from "./open-collection.js";
 export { unchecked } from "./records/codec/record-codec.js";
 
@@ -82,4 +83,5 @@ export type {
   Scalar,
   Suggested as SuggestedPath,
 } from "./model/field-types.js";
+export type { Mixed, Written } from "./model/written-types.js";
 export type { NoIndexes } from "./open-collection.js";

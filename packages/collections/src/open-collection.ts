@@ -21,10 +21,10 @@ import type {
 import { CollectionError, messageOf, show } from "./model/errors.js";
 import { refuseTtl } from "./model/ttl-option.js";
 import { MigratingCodec } from "./records/codec/migrating-codec.js";
-import { type Context, warnOnce } from "./records/context/context.js";
+import type { Context } from "./records/context/context.js";
 import { DefaultTtlCheck } from "./records/context/default-ttl-check.js";
+import { seenDefaults } from "./records/context/generated-defaults.js";
 import { KeyLimit } from "./records/context/key-limit.js";
-import { seenDefaults } from "./records/context/varying-defaults.js";
 
 export type NoIndexes = { readonly [Name in never]: never };
 type AnyOptions = {
@@ -138,14 +138,13 @@ export async function openCollection(
     migrations,
     definitions,
     indexedPaths: paths,
-    warn: (message, topic = message) => warnOnce(context, topic, message),
   });
   const context: Context = {
     db,
     store,
     layout,
     declared: indexes.map((index) => withStoredCondition(index, codec)),
-    indexed: { paths, filled: [], unfilled: [], unstored: [], names: [] },
+    indexed: { paths, filled: [], unfilled: [], unstored: [] },
     definitions,
     codec,
     seenDefaults: seenDefaults.of(db, name, schema),

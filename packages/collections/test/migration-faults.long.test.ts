@@ -344,23 +344,23 @@ test.each(RARE_DEFAULTS)(
   },
 );
 
-test("with an opaque schema, opening samples a few records, and later reads warn of missed defaults", async () => {
+test("with an opaque schema, opening samples a few records, and later reads refuse missed defaults", async () => {
   const { db } = await openStore();
   const old = await openCollection(db, "c", BY_STATE);
   await old.putMany(range(1_500).map((id) => ({ id, kind: "a", state: "done" })));
   await old.put({ id: 1_500, kind: "b" });
-  const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
-  onTestFinished(() => warn.mockRestore());
   const options = { ...BY_STATE, schema: RARE_DEFAULTS[2] as never } as typeof BY_STATE;
   const tasks = await openCollection(db, "c", options);
-  expect(await tasks.get(1_500)).toMatchObject({ state: "open" });
-  expect(warn.mock.calls).toEqual([[expect.stringContaining("call build()"), expect.any(String)]]);
+  await expect(tasks.get(1_500)).rejects.toMatchObject({
+    code: "COLLECTION_INDEX_NOT_READY",
+    message: expect.stringContaining("call build()"),
+  });
   await tasks.build();
+  expect(await tasks.get(1_500)).toMatchObject({ state: "open" });
   expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(1);
 
   await old.put({ id: 1_501, kind: "b" });
   expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(2);
-  expect(warn).toHaveBeenCalledOnce();
 });
 
 test("a new index includes a default that only the last of 1,501 records needs", async () => {

@@ -2,7 +2,7 @@
 import { Bitcask } from "@titan/bitcask";
 import { MemoryFileSystem } from "@titan/bitcask/testing";
 import * as v from "valibot";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { z } from "zod";
 import { openCollection } from "../src/index.js";
 import { openStore } from "./open-store.js";
@@ -97,28 +97,4 @@ test("a read-only program's query fails with an explanation if a default is not 
   expect(await (await openCollection(db, "whole", WITH_DEFAULT)).by.state.count()).toBe(1);
   const lacking = await openCollection(db, "lacking", WITH_DEFAULT);
   await expect(lacking.by.state.count()).rejects.toThrow("lacks a default");
-});
-
-test.each<[string, number, () => unknown]>([
-  ["random", 1, () => crypto.randomUUID()],
-  ["time", 1, () => Date.now()],
-  ["constant", 0, () => "same"],
-])("a %s default for existing records causes %i warnings", async (_, count, generate) => {
-  const { db } = await openStore();
-  await (await openCollection(db, "c", { key: "id" })).putMany(
-    [1, 2].map((id) => ({ id, mail: {} })),
-  );
-  const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
-  vi.useFakeTimers({ toFake: ["Date"] });
-  onTestFinished(() => void vi.useRealTimers());
-  const schema = z
-    .object({ id: z.number(), mail: z.object({ token: z.unknown().default(generate) }) })
-    .transform((one) => ({ ...one, derived: one.id }));
-  for (let start = 0; start < 3; start++) {
-    await (await openCollection(db, "c", { key: "id", schema })).list();
-    vi.setSystemTime(Date.now() + 1);
-  }
-  expect(warn.mock.calls.map(([text]) => text)).toEqual(
-    Array.from({ length: count }, () => expect.stringMatching(/"mail.token".*add a migration/)),
-  );
 });

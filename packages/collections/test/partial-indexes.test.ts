@@ -8,6 +8,7 @@ import {
   type IndexOptions,
   openCollection,
   type Page,
+  REMOVE,
   type StandardSchema,
 } from "../src/index.js";
 import { BACKENDS } from "./backends.js";
@@ -29,7 +30,7 @@ describe.each(Object.keys(BACKENDS))("on a %s", (backend) => {
     await expect(other.insert({ id: 2, email })).rejects.toMatchObject(DUPLICATE);
     await other.insert({ id: 3, email, deletedAt: 0 });
     await Promise.all([other.patch(1, { deletedAt: 5 }), users.insert({ id: 2, email })]);
-    await expect(users.patch(1, { deletedAt: undefined })).rejects.toMatchObject(DUPLICATE);
+    await expect(users.patch(1, { deletedAt: REMOVE })).rejects.toMatchObject(DUPLICATE);
     await users.delete(3);
     expect(await users.by.email.get(email)).toEqual({ id: 2, email });
     expect(await users.by.email.count()).toBe(1);

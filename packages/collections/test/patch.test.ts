@@ -1,8 +1,8 @@
 /** `patch` sets the given fields, and leaves the others as they are stored. */
-import { Bitcask } from "@titan/bitcask";
+import { Bitcask, REMOVE as STORE_REMOVE } from "@titan/bitcask";
 import { expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
-import { openCollection } from "../src/index.js";
+import { openCollection, REMOVE } from "../src/index.js";
 import { allow } from "./migrations.js";
 
 const schema = z.object({
@@ -34,8 +34,8 @@ test.each([
   [{}, {}],
   [{ id: 1, name: "BOB" }, { name: "bob" }],
   [{ home: { city: "Chur" } }, { home: { city: "Chur" } }],
-  [{ home: undefined }, { home: undefined }],
-  [{ unit: undefined }, { unit: "EUR" }],
+  [{ home: REMOVE }, { home: undefined }],
+  [{ unit: REMOVE }, { unit: "EUR" }],
   [{ role: "guest" as never }, { role: "user" }],
 ])("a patch of %o changes only %o", async (fields, changes) => {
   const { bare, users } = await open();
@@ -45,7 +45,10 @@ test.each([
 
 test.each([
   [{ name: 1 }, "name: "],
-  [{ name: undefined }, "name: "],
+  [{ name: REMOVE }, "name: "],
+  [{ name: "Bob", home: undefined }, 'undefined for "home"; leave the field out'],
+  [{ unit: undefined }, "pass REMOVE"],
+  [{ "home.city": "Oslo" }, 'use update(), or patch "home" as a whole'],
   [{ x: 2 }, "x: patch() cannot set a field that the schema strips"],
   [{ id: 2 }, "patch() cannot change the primary key"],
   [{ "#version": 9 }, '"#version"'],
@@ -59,6 +62,19 @@ test.each([
   const { bare, users } = await open();
   await expect(users.patch(1, fields as never)).rejects.toThrow(message);
   expect(await bare.getMany([1, 2])).toEqual([ADA, undefined]);
+});
+
+test("without a schema, undefined and dotted names are refused too, even for a missing record", async () => {
+  const { bare } = await open();
+  for (const id of [1, 2]) {
+    await expect(bare.patch(id, { x: undefined })).rejects.toThrow(TypeError);
+    await expect(bare.patch(id, { "home.city": "Oslo" })).rejects.toThrow(TypeError);
+  }
+  expect(await bare.get(1)).toEqual(ADA);
+});
+
+test("the store's REMOVE is that of collections", () => {
+  expect(STORE_REMOVE).toBe(REMOVE);
 });
 
 test("a patch never creates a record, and is typed by the schema", async () => {
@@ -89,7 +105,7 @@ test("a patch is part of its transaction, with or without a schema", async () =>
     throw new Error("undone");
   });
   await expect(failing).rejects.toThrow("undone");
-  await db.transaction((tx) => bare.in(tx).patch(1, { x: undefined, y: 2 }));
+  await db.transaction((tx) => bare.in(tx).patch(1, { x: REMOVE, y: 2 }));
   expect(await bare.get(1)).toEqual({ ...ADA, x: undefined, y: 2 });
 });
 

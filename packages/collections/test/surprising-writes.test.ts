@@ -1,13 +1,8 @@
-/** Patches of derived and dotted fields, and primary keys that a read changes. */
-import { expect, test, vi } from "vitest";
+/** Patches of derived fields, and primary keys that a read changes. */
+import { expect, test } from "vitest";
 import { z } from "zod";
 import { openCollection } from "../src/index.js";
 import { openStore } from "./open-store.js";
-
-function captureWarnings() {
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  return () => warn.mock.calls.map(([message]) => message);
-}
 
 test.each(["store", "test server"])(
   "patch maintains an undeclared index on the %s",
@@ -47,62 +42,43 @@ test("patch keeps undeclared fields next to a field that the schema derives", as
   expect(await raw.get(1)).toEqual({ id: 1, paid: 90, state: { owed: 0, note: "newer" } });
 });
 
+const numeric = z.codec(z.string(), z.number(), { decode: Number, encode: String });
+
+async function teamsWith(id: unknown, idSchema: unknown) {
+  const { db } = await openStore();
+  const bare = await openCollection(db, "teams", { key: "id" });
+  await bare.put({ id });
+  const schema = z.object({ id: idSchema as z.ZodType<string> });
+  return { bare, teams: await openCollection(db, "teams", { key: "id", schema }) };
+}
+
 test.each([
-  [{ address: { city: "Bern" } }, 1],
-  [{ address: null }, 1],
-  [{}, 1],
-  [{ address: {}, "address.city": "Bern" }, 1],
-  [{ "address.city": "Bern" }, 0],
+  ["coercion", "7", z.coerce.number()],
+  ["lower case", "Ada", z.string().toLowerCase()],
+  ["a codec", "007", numeric],
 ])(
-  "patching a dotted field name into a record with %j gives %i warnings",
-  async (fields, count) => {
-    const warnings = captureWarnings();
-    const users = await openCollection((await openStore()).db, "users", { key: "id" });
-    for (const id of [1, 2]) {
-      await users.put({ id, ...fields });
-      expect(await users.patch(id, { "address.city": "Oslo" })).toEqual({
-        id,
-        ...fields,
-        "address.city": "Oslo",
-      });
-    }
-    expect(warnings()).toEqual(
-      Array(count).fill(expect.stringMatching(/"address.city".*use update/)),
-    );
+  "with %s, a record with the key %j cannot be read, but can be deleted",
+  async (_, id, idSchema) => {
+    const { bare, teams } = await teamsWith(id, idSchema);
+    const message = expect.stringMatching(/second record.*new collection/);
+    const refusal = { code: "COLLECTION_DECODE_FAILED", key: id, message };
+
+    for (let count = 0; count < 200; count++)
+      await expect(teams.list()).rejects.toMatchObject(refusal);
+    await expect(teams.get(id)).rejects.toMatchObject(refusal);
+    await expect(teams.update(id, (team) => team)).rejects.toMatchObject(refusal);
+    expect(await teams.verify()).toMatchObject({ problems: [{ type: "invalid-record" }] });
+    expect((await bare.list()).items).toEqual([{ id }]);
+    expect(await teams.delete(id)).toBe(true);
   },
 );
 
-test("a dotted patch gives a warning under a schema that accepts any field", async () => {
-  const warnings = captureWarnings();
-  const schema = z.looseObject({ id: z.number() });
-  const users = await openCollection((await openStore()).db, "users", { key: "id", schema });
-  await users.put({ id: 1 });
-  await users.patch(1, { "address.city": "Oslo" });
-  expect(warnings()).toHaveLength(1);
-});
-
-const numeric = z.codec(z.string(), z.number(), { decode: Number, encode: String });
-
 test.each([
-  ["coercion", "7", 1, z.coerce.number()],
-  ["coercion", 7, 0, z.coerce.number()],
-  ["lower case", "Ada", 1, z.string().toLowerCase()],
-  ["a codec", "007", 1, numeric],
-  ["a codec", "7", 0, numeric],
-  ["a date", "2030-01-01T00:00:00.000Z", 0, z.coerce.date()],
-])("with %s, reads of the key %j give %i warnings", async (_, id, count, idSchema) => {
-  const warnings = captureWarnings();
-  const { db } = await openStore();
-  await (await openCollection(db, "teams", { key: "id" })).put({ id });
-  const schema = z.object({ id: idSchema as z.ZodType<string> });
-  const open = () => openCollection(db, "teams", { key: "id", schema });
-  await (await open()).list();
-  const teams = await open();
-  await teams.get("8");
+  ["coercion", 7, z.coerce.number()],
+  ["a codec", "7", numeric],
+  ["a date", "2030-01-01T00:00:00.000Z", z.coerce.date()],
+])("with %s, a record with the key %j is read and put back", async (_, id, idSchema) => {
+  const { bare, teams } = await teamsWith(id, idSchema);
   await teams.putMany((await teams.list()).items);
-
-  expect(warnings()).toEqual(
-    Array(count).fill(expect.stringMatching(/second record.*new collection/)),
-  );
-  expect(await teams.count()).toBe(1 + count);
+  expect((await bare.list()).items).toEqual([{ id }]);
 });

@@ -77,7 +77,6 @@ export async function findDefaults(
     open = searched.filter((path) => !found.includes(path));
   const lacking = sampled ? await retrying(() => findUnstored(context, open, ALL, options)) : [];
   indexed.filled = [...found, ...lacking];
-  indexed.names = possible.map((path) => `"${path.split(".").at(-1)}":`);
   return {
     paths: [...indexed.filled, ...known],
     isUnknown: sampled === undefined && undeclared.length > 0,

@@ -2,8 +2,16 @@
  * The public types. Records are read as `T` and written as `W`. `K` is the path of the primary key,
  * and `I` has the definitions of the indexes.
  */
-import type { CallOptions, Change, StandardSchema, Watch, WatchPosition } from "@titan/kv-common";
+import type {
+  CallOptions,
+  Change,
+  Remove,
+  StandardSchema,
+  Watch,
+  WatchPosition,
+} from "@titan/kv-common";
 import type { At, FieldPath, FieldValue, KeyPath, KeyValue, Leaf, Scalar } from "./field-types.js";
+import type { Mixed, Written } from "./written-types.js";
 
 /** A store, shared store or client, with any type of keys and values. */
 export interface Database {
@@ -284,47 +292,50 @@ export interface Records<T, W = T, K = string, I = unknown> extends Index<T, [Ke
    * As `put`, but fails with `COLLECTION_DUPLICATE` if the primary key exists.
    * @example await cities.insert(zurich);
    */
-  insert(record: W | T, options?: RecordOptions): Promise<T>;
+  insert(record: Written<W, T>, options?: RecordOptions): Promise<T>;
   /**
    * Adds or replaces a record, and returns it with the schema's defaults.
    * @example await cities.put(zurich);
    */
-  put(record: W | T, options?: RecordOptions): Promise<T>;
+  put(record: Written<W, T>, options?: RecordOptions): Promise<T>;
   /**
    * Stores up to 500 records atomically. More, or more than fit a transaction, are stored in order
    * in several transactions, and can fail with `COLLECTION_PARTLY_WRITTEN`.
    * @example await cities.putMany([zurich]);
    */
-  putMany(records: Iterable<W | T> | AsyncIterable<W | T>, options?: RecordOptions): Promise<void>;
+  putMany(
+    records: Iterable<Written<W, T>> | AsyncIterable<Written<W, T>>,
+    options?: RecordOptions,
+  ): Promise<void>;
   /**
    * As `putMany`, but fails if a primary key exists, and returns the records with their defaults.
    * @example const [stored] = await cities.insertMany([zurich]);
    */
   insertMany(
-    records: Iterable<W | T> | AsyncIterable<W | T>,
+    records: Iterable<Written<W, T>> | AsyncIterable<Written<W, T>>,
     options?: RecordOptions,
   ): Promise<T[]>;
   /**
    * Atomically replaces a record by what `change` returns, and returns the record afterwards.
-   * `undefined` leaves it as it is, and the store's `REMOVE` deletes it. `change` may run more than
+   * `undefined` leaves it as it is, and `REMOVE` deletes it. `change` may run more than
    * once. The schema's defaults are stored. Unknown fields stay, and so does the value behind a
    * fallback, even if `change` assigns that fallback; use `patch` to replace it.
    * @example await cities.update(7, (city) => city && { ...city, population: city.population + 1 });
    */
   update(
     key: KeyValue<T, K>,
-    change: Change<T, W | T>,
+    change: Change<T, Written<W, T>>,
     options?: RecordOptions,
   ): Promise<T | undefined>;
   /**
-   * Atomically sets the given top-level fields, and leaves the others as they are stored. A field
-   * that is `undefined` is removed. The result must fit the schema. Returns the record afterwards,
-   * or `undefined` if there is none.
+   * Atomically sets the given top-level fields, and leaves the others as they are stored. `REMOVE`
+   * removes a field, and `undefined` is refused. The result must fit the schema. Returns the record
+   * afterwards, or `undefined` if there is none.
    * @example await cities.patch(7, { population: 450_000 });
    */
   patch(
     key: KeyValue<T, K>,
-    fields: Patch<W> | Patch<T>,
+    fields: Patch<W> | Patch<T> | Patch<Mixed<W, T>>,
     options?: RecordOptions,
   ): Promise<T | undefined>;
   /**
@@ -339,9 +350,9 @@ export interface Records<T, W = T, K = string, I = unknown> extends Index<T, [Ke
   clear(options?: RecordOptions): Promise<number>;
 }
 
-/** Some fields of `T`. The optional ones may be `undefined`. */
+/** Some fields of `T`. The optional ones may be `REMOVE`. */
 export type Patch<T> = {
-  readonly [Name in keyof T]?: T[Name] | (undefined extends T[Name] ? undefined : never);
+  readonly [Name in keyof T]?: T[Name] | (undefined extends T[Name] ? Remove : never);
 };
 
 export interface CollectionWatchOptions<Id> extends CallOptions {

@@ -3,6 +3,7 @@
  * stay in one file.
  */
 import type { AnyTransaction, CallOptions, RecordOptions, StandardSchema } from "../index.js";
+import type { Written } from "../model/written-types.js";
 
 /** `timeoutMs` and `signal` apply only to the opening. */
 export interface QueueOptions<T = unknown, W = T> extends CallOptions {
@@ -126,11 +127,14 @@ export interface Queue<T = unknown, W = T> {
    * Stores a job and returns its ID. Within a transaction, use `in(tx).add` instead.
    * @throws TypeError if the job does not fit the schema, or would not read back
    */
-  add(job: W | T, options?: AddOptions): Promise<string>;
+  add(job: Written<W, T>, options?: AddOptions): Promise<string>;
 
   /** Adds and cancels jobs if and only if the transaction commits. Await each call that has a key. */
   in(tx: AnyTransaction): {
-    add(job: W | T, options?: Pick<AddOptions, "delayMs" | "key" | "replace">): Promise<string>;
+    add(
+      job: Written<W, T>,
+      options?: Pick<AddOptions, "delayMs" | "key" | "replace">,
+    ): Promise<string>;
     cancel(key: string): Promise<boolean>;
   };
 
@@ -167,7 +171,7 @@ export interface Queue<T = unknown, W = T> {
    * @throws RangeError for a wrong expression or zone, or an expression that never occurs
    * @throws CollectionError `COLLECTION_DUPLICATE` if a waiting job has the key
    */
-  schedule(key: string, job: W | T, options: ScheduleOptions): Promise<void>;
+  schedule(key: string, job: Written<W, T>, options: ScheduleOptions): Promise<void>;
 
   /** Lists the schedules, in the order of their keys. */
   schedules(options?: CallOptions): AsyncIterableIterator<Schedule<T>>;

@@ -5,22 +5,27 @@
 import { dataOf } from "../../format/layout.js";
 import type { Context } from "../context/context.js";
 import type { Querying, QueryPlan } from "../plans/query-plan.js";
-import { isProvisional, storeGenerated } from "../writes/generated-values.js";
+import { decodeIfSettled, storeGenerated } from "../writes/generated-values.js";
 import type { Row } from "./query-rows.js";
 
 const ROWS_PER_STEP = 50;
 const CHARACTERS_PER_STEP = 256 * 1024;
 
-/** Marks the provisional rows, and returns them. */
+/** Decodes the rows that are settled, and returns the provisional ones. */
 export function markProvisional(context: Context, rows: readonly Row[]): Row[] {
-  const mayLackValues =
-    context.codec.version > 0 ||
-    context.definitions.last?.stored.indexes.some(({ defaults }) => defaults);
-  const found = mayLackValues
-    ? rows.filter(({ text, id }) => isProvisional(context, text, id))
-    : [];
-  for (const row of found) row.isProvisional = true;
-  return found;
+  if (!context.codec.hasSchema && context.codec.version === 0) return [];
+  return rows.filter((row) => {
+    const { text, id, data } = row;
+    row.isReturned = true;
+    row.data = undefined;
+    try {
+      row.record = decodeIfSettled(context, text, id, data);
+      return row.record === undefined;
+    } catch {
+      // `decodeRow` fails in the same way, if the query gets as far as this row.
+      return false;
+    }
+  });
 }
 
 /**
@@ -46,7 +51,7 @@ export async function storeRows(
       const text = after[at];
       if (text === row.text) continue;
       if (before[at] !== row.text || text === undefined || !isInPlace(row, text)) holds = false;
-      else [row.text, row.data] = [text, undefined];
+      else row.text = text;
     }
   }
   return holds;

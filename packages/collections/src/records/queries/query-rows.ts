@@ -10,10 +10,9 @@ import { dataOf, type IndexLayout, type StoredIndex } from "../../format/layout.
 import { awaitsMigration } from "../../format/migration-states.js";
 import { CollectionError, show } from "../../model/errors.js";
 import type { Context, TextTransaction } from "../context/context.js";
-import { decodeShown } from "../context/varying-defaults.js";
 import type { PendingEntries } from "../plans/pending-entries.js";
 import { isInRange, type QueryPlan, type QueryTarget } from "../plans/query-plan.js";
-import { decodeSettled } from "../writes/generated-values.js";
+import { decodeForFilter, decodeSettled } from "../writes/generated-values.js";
 import { lacksDefault } from "../writes/unstored-defaults.js";
 
 export interface Row {
@@ -22,13 +21,17 @@ export interface Row {
   text: string;
   /** The parsed text, if the query needed it. */
   data?: unknown;
-  /** Whether the record was provisional when it was read; see `provisional-rows.ts`. */
-  isProvisional?: boolean;
+  /** Set for a row that the program is going to get; see `provisional-rows.ts`. */
+  isReturned?: true;
+  /** The decoded record, until `decodeRow` takes it. */
+  record?: unknown;
 }
 
 export function decodeRow(context: Context, row: Omit<Row, "position">): unknown {
-  const { text, id, data, isProvisional } = row;
-  return isProvisional ? decodeSettled(context, text, id) : decodeShown(context, text, id, data);
+  const { text, id, data, isReturned, record } = row;
+  if (!isReturned) return decodeForFilter(context, text, id, data);
+  row.record = undefined;
+  return record ?? decodeSettled(context, text, id);
 }
 
 /** Some rows of a query. If more may follow, the query continues after the position `last`. */

@@ -1,84 +1,103 @@
 /**
- * Makes generated values stable across reads. A migration, or the schema's default for an indexed
- * field, may generate a value such as a random ID or the current time. Until that value is stored, each
- * read would return a different one, and the record is called *provisional*. A read therefore stores
- * such a record before returning it.
+ * Makes generated values stable across reads. A migration, or the schema's default for a field, may
+ * generate a value such as a random ID or the current time. Until that value is stored, each read
+ * would return a different one, and the record is called *provisional*. A read therefore stores such
+ * a record before returning it, and fails if it cannot.
  */
 import { attempt, contentOf } from "@titan/kv-common";
-import { lacks } from "../../format/defaults.js";
+import { fieldsReadBy } from "../../format/conditions.js";
+import { pathsAlong } from "../../format/defaults.js";
 import { dataOf, keyOf } from "../../format/layout.js";
 import type { RecordOptions } from "../../model/api.js";
-import { CollectionError } from "../../model/errors.js";
+import { CollectionError, show } from "../../model/errors.js";
+import { type AddedValue, valueAt } from "../codec/added-values.js";
+import type { EncodedRecord } from "../codec/record-codec.js";
+import { toFieldPath } from "../codec/stripped-fields.js";
 import {
   type Context,
   isReadOnly,
   learnVersions,
   readLeniently,
   type TextTransaction,
-  warnOnce,
 } from "../context/context.js";
+import { decodeWithDefaults } from "../context/generated-defaults.js";
 import type { Scope } from "../context/scopes.js";
-import { decodeShown } from "../context/varying-defaults.js";
-import { showsCurrentTime } from "./current-times.js";
-import { fillDefaults, migrateRecords, type Replaced } from "./writes.js";
+import { migrateRecords, type Replaced } from "./writes.js";
 
 type Fields = Record<string, unknown>;
 
 /**
- * Whether a read has to store the record first. This is always true if it lacks a migration, which
- * avoids running that twice to see whether it generates values.
+ * Decodes a record, or returns `undefined` if a read has to store it first. That is always so if it
+ * lacks a migration, which avoids running that twice to see whether it generates values.
+ * @param data the parsed text, if the caller has it and does not use it afterwards
  */
-export function isProvisional(context: Context, text: string, id: string): boolean {
-  return context.codec.lacksMigrations(text) || hasGeneratedValues(context, text, id);
+export function decodeIfSettled(
+  context: Context,
+  text: string,
+  id: string,
+  data?: unknown,
+): unknown {
+  if (context.codec.lacksMigrations(text)) return undefined;
+  const { record, added, generated } = decodeWithDefaults(context, text, id, data);
+  if (added.length > 0) refuseUnknownDefault(context, id, added);
+  return generated.length === 0 ? record : undefined;
 }
 
 /**
- * Whether the record may lack an indexed default. Finding a field's name in the text is not enough
- * for a known default, since another array item may still lack the field.
+ * Refuses a record whose indexed default was missed by opening, which happens if the schema does
+ * not describe it; see `findDefaults`.
  */
-function mayLackDefault({ indexed }: Context, text: string): boolean {
-  if (indexed.names.some((name) => !text.includes(name))) return true;
-  if (indexed.filled.length === 0) return false;
-  const data = attempt(() => dataOf(text));
-  return indexed.filled.some((path) => lacks(data, path));
-}
-
-function hasGeneratedValues(context: Context, text: string, id: string): boolean {
-  if (!context.codec.lacksMigrations(text)) {
-    if (!mayLackDefault(context, text)) return false;
-    if (!fillDefaults(context, dataOf(text))) return false;
-    warnOfUnknownDefault(context, text, id);
-  }
-  return generatedFields(context, text, id).length > 0;
-}
-
-/** The top-level fields that differ between two reads, or seem to hold the current time. */
-function generatedFields({ codec }: Context, text: string, id: string): string[] {
-  const isNow = (shown: string = ""): boolean =>
-    !codec.lacksMigrations(text) && showsCurrentTime(shown, text);
-  try {
-    const read = (): Fields => codec.toData(codec.decode(text, id)) as Fields;
-    const [first, second] = [read(), read()];
-    return Object.keys(first).filter((name) => {
-      const shown = JSON.stringify(first[name]);
-      return shown !== JSON.stringify(second[name]) || isNow(shown);
-    });
-  } catch {
-    // The read itself reports a record that does not fit.
-    return [];
+function refuseUnknownDefault(
+  { definitions, indexed, layout }: Context,
+  id: string,
+  added: readonly AddedValue[],
+): void {
+  for (const { path, value } of added) {
+    const field = toFieldPath(path);
+    if (value === null || !indexed.paths.includes(field) || indexed.filled.includes(field))
+      continue;
+    const index = definitions.last?.stored.indexes.find(
+      (one) => pathsAlong(fieldsReadBy(one)).includes(field) && !one.defaults?.includes(field),
+    );
+    if (index?.state !== "ready") continue;
+    const message = `${layout.describe(id)} gets ${show(field)} from a default that is not stored, so the index ${show(index.name)} lacks such records; call build() in a program that may write`;
+    const details = { index: index.name, key: keyOf(id) };
+    throw new CollectionError("COLLECTION_INDEX_NOT_READY", message, details);
   }
 }
 
-/**
- * Warns if the record gets an indexed default that the definition does not list. Opening can miss a
- * default that the schema does not describe; see `findDefaults`.
- */
-function warnOfUnknownDefault(context: Context, text: string, id: string): void {
-  const known = context.definitions.last?.stored.indexes.flatMap(({ defaults = [] }) => defaults);
-  const unknown = context.indexed.paths.filter((path) => known?.includes(path) === false);
-  if (!fillDefaults(context, dataOf(text), unknown)) return;
-  const message = `${context.layout.describe(id)} gets an indexed value from a default that is not stored, so queries can miss it; call build()`;
-  warnOnce(context, "default", message);
+/** The top-level fields that another read of the record might not repeat. */
+function generatedFields(context: Context, text: string, id: string): string[] {
+  const { codec } = context;
+  if (!codec.lacksMigrations(text))
+    return decodeWithDefaults(context, text, id).generated.map(([name]) => name as string);
+  const read = (): Fields => codec.toData(codec.decode(text, id)) as Fields;
+  const [first, second] = [read(), read()];
+  return Object.keys(first).filter(
+    (name) => JSON.stringify(first[name]) !== JSON.stringify(second[name]),
+  );
+}
+
+/** The record with its generated defaults, if it has all migrations and lacks such a default. */
+export function withGeneratedDefaults(
+  context: Context,
+  text: string | undefined,
+  id: string,
+): EncodedRecord | undefined {
+  const { codec } = context;
+  if (text === undefined || !codec.hasSchema || codec.lacksMigrations(text)) return undefined;
+  const { record, generated } = decodeWithDefaults(context, text, id);
+  if (generated.length === 0) return undefined;
+  // A schema may return what it cannot read back, and such a record has to stay as it is.
+  return attempt(() => {
+    const [data, asRead] = [dataOf(text), codec.toData(record)];
+    for (const path of generated) {
+      const parent = valueAt(data, path.slice(0, -1)) as object;
+      Reflect.set(parent, path.at(-1) as string, valueAt(asRead, path));
+    }
+    const completed = JSON.stringify(data);
+    return { id, data, text: completed, output: codec.decode(completed, id) };
+  });
 }
 
 /** Brings records up to date if the program may write, and returns their texts before and after. */
@@ -92,6 +111,7 @@ export function storeGenerated(
   const store = async (tx: TextTransaction): Promise<[Replaced, Replaced]> => {
     const before = await readLeniently(tx, keys);
     await migrateRecords(context, tx, ids, {}, before);
+    await migrateRecords(context, tx, ids, { update: withGeneratedDefaults });
     return [before, await readLeniently(tx, keys)];
   };
   return scope
@@ -104,18 +124,47 @@ export function storeGenerated(
 }
 
 /**
- * Decodes a record after {@link storeGenerated}, which may have been unable to store it. If a value
- * generated by a migration is still not stored, that is an error. An unstored default causes a
- * warning.
+ * Decodes a record after {@link storeGenerated}, which may have been unable to store it.
+ * @throws CollectionError `COLLECTION_DECODE_FAILED` if a generated value is still not stored
  */
 export function decodeSettled(context: Context, text: string, id: string): unknown {
-  if (hasGeneratedValues(context, text, id)) {
-    const message = `${context.layout.describe(id)} lacks a generated value, which cannot be stored because this reader may not write or the record does not fit an index; call build() in a program that may write, or replace the record`;
-    if (context.codec.lacksMigrations(text))
-      throw new CollectionError("COLLECTION_DECODE_FAILED", message, { key: keyOf(id) });
-    warnOnce(context, "provisional", message);
+  const settled = decodeIfSettled(context, text, id);
+  if (settled !== undefined) return settled;
+  const record = context.codec.decode(text, id);
+  // An output that JSON cannot represent must not make the read fail.
+  const [name] = attempt(() => generatedFields(context, text, id)) ?? [];
+  if (name === undefined) return record;
+  throw notStored(context, text, id, name);
+}
+
+/**
+ * Decodes a record that only a filter sees, and that is therefore not stored first. The filter
+ * fails if it reads a generated default.
+ */
+export function decodeForFilter(
+  context: Context,
+  text: string,
+  id: string,
+  data?: unknown,
+): unknown {
+  if (context.codec.lacksMigrations(text)) return context.codec.decode(text, id, data);
+  const { record, generated } = decodeWithDefaults(context, text, id, data);
+  for (const path of generated) {
+    const get = (): never => {
+      throw notStored(context, text, id, toFieldPath(path));
+    };
+    const parent = valueAt(record, path.slice(0, -1)) as object;
+    Reflect.defineProperty(parent, path.at(-1) as string, { get });
   }
-  return context.codec.decode(text, id);
+  return record;
+}
+
+function notStored(context: Context, text: string, id: string, field: string): CollectionError {
+  const advice = context.codec.lacksMigrations(text)
+    ? "call build() in a program that may write, or replace the record"
+    : `read it in a program that may write, or store all defaults by the migration { name: "store-defaults", up: (record) => record, olderVersions: "allow" }`;
+  const message = `${context.layout.describe(id)} lacks a generated value for ${show(field)}, which cannot be stored because this call may not write or the record does not fit an index; ${advice}`;
+  return new CollectionError("COLLECTION_DECODE_FAILED", message, { key: keyOf(id) });
 }
 
 type Stored = { readonly text: string; readonly id: string };
@@ -144,13 +193,15 @@ function readSettled(
   { text, id }: Stored,
   options: RecordOptions | undefined,
 ): unknown {
-  if (!isProvisional(context, text, id)) return decodeShown(context, text, id);
+  const settled = decodeIfSettled(context, text, id);
+  if (settled !== undefined) return settled;
   return storeGenerated(context, scope, [id], options).then(([[before], [stored]]) => {
     if (stored === undefined) return context.codec.decode(text, id);
     const current = decodeSettled(context, stored, id) as Fields;
     if (before === text) return current;
     const read = context.codec.decode(text, id) as Fields;
-    const generated = generatedFields(context, text, id).map((name) => [name, current[name]]);
+    const names = attempt(() => generatedFields(context, text, id)) ?? [];
+    const generated = names.map((name) => [name, current[name]]);
     const record: unknown = { ...read, ...Object.fromEntries(generated) };
     return contentOf(record) === contentOf(current) ? current : record;
   });

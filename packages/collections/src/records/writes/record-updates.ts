@@ -13,17 +13,16 @@ import { kindOf } from "../../format/key-values.js";
 import { keyOf } from "../../format/layout.js";
 import type { RecordOptions, Records } from "../../model/api.js";
 import { CollectionError, isCollectionError, show } from "../../model/errors.js";
+import { REMOVE } from "../../model/remove.js";
 import type { Invoke } from "../context/call-order.js";
-import { type Context, learnVersions, type TextTransaction, warnOnce } from "../context/context.js";
+import { type Context, learnVersions, type TextTransaction } from "../context/context.js";
 import { keyForms } from "../context/key-forms.js";
 import { checkCall, type Scope } from "../context/scopes.js";
 import { coercedKeys } from "./coerced-keys.js";
-import { isProvisional } from "./generated-values.js";
+import { decodeIfSettled, withGeneratedDefaults } from "./generated-values.js";
 import type { RecordWriter, Transact } from "./record-writer.js";
 import { type Replaced, writeRecords } from "./writes.js";
 
-/** The `REMOVE` of the store and the SDK. */
-const REMOVE = Symbol.for("titan.remove");
 /**
  * Limits the retries of an `update` whose callback itself writes the record in the same transaction.
  */
@@ -53,7 +52,6 @@ export function updateMethods(
     const update = (transact: Transact, invoke: Invoke): Promise<unknown> => {
       const trackedChange: Change<unknown> = (old) => {
         existed = old !== undefined;
-        if (existed && edit.patched) warnOfPaths(context, edit.patched, old as Fields);
         return invoke(() => change(old));
       };
       const work = (tx: TextTransaction): Promise<unknown> =>
@@ -92,28 +90,27 @@ function toPatch(id: string, given: unknown): Edit {
   }
   const fields = deepCopy({ ...given }) as Fields;
   const patched = Object.keys(fields);
-  const reserved = RESERVED_FIELDS.find((name) => patched.includes(name));
-  if (reserved !== undefined) throw new TypeError(`patch() cannot set the field "${reserved}"`);
+  for (const name of patched) checkPatchedField(name, fields[name]);
   const change = (old: unknown): Fields | undefined => {
     if (old === undefined) return undefined;
     const next = { ...(old as Fields), ...fields };
-    for (const name of patched) if (fields[name] === undefined) delete next[name];
+    for (const name of patched) if (fields[name] === REMOVE) delete next[name];
     return next;
   };
   return { id, change, patched };
 }
 
-/**
- * Warns that a patched name with a dot is not treated as a path. There is no warning if the record
- * has a field with exactly that name, and the name cannot be mistaken for a path.
- */
-function warnOfPaths(context: Context, patched: readonly string[], record: Fields): void {
-  for (const name of patched) {
-    if (!name.includes(".")) continue;
-    const parent = name.slice(0, name.indexOf("."));
-    if (Object.hasOwn(record, name) && !hasParts(record[parent])) continue;
-    const message = `patch() of ${context.layout.name} takes ${show(name)} as the name of a top-level field, and not as a path. To set a nested field, use update(), or patch ${show(parent)} as a whole`;
-    warnOnce(context, "dotted name", message);
+function checkPatchedField(name: string, value: unknown): void {
+  if (RESERVED_FIELDS.includes(name)) throw new TypeError(`patch() cannot set the field "${name}"`);
+  if (name.includes(".")) {
+    throw new TypeError(
+      `patch() sets only top-level fields, and ${show(name)} has a dot; use update(), or patch ${show(name.split(".")[0])} as a whole`,
+    );
+  }
+  if (value === undefined) {
+    throw new TypeError(
+      `patch() got undefined for ${show(name)}; leave the field out to keep it, or pass REMOVE to remove it`,
+    );
   }
 }
 
@@ -172,17 +169,19 @@ async function updateRecord(
     if (next === undefined) {
       if (fingerprintOf(old) !== before)
         throw new TypeError("the update() callback changed its argument but did not return it");
-      if (text === undefined || !isProvisional(context, text, id))
+      if (text === undefined || decodeIfSettled(context, text, id) !== undefined)
         return unmigratable ? codec.decode(text as string, id) : old;
       next = { ...(old as object) };
     }
     const indexed = context.declared.flatMap(fieldsReadBy);
     const maintained = patched && storedIndexFields(context, definition);
     const returned = next === old ? shown : undefined;
+    // A patch leaves the other fields as they are stored, but its result shows their defaults.
+    const base = (patched && withGeneratedDefaults(context, text, id)?.text) ?? text;
     const update =
-      text === undefined
+      base === undefined
         ? undefined
-        : { text, shown, returned, indexed, places, patched, maintained };
+        : { text: base, shown, returned, indexed, places, patched, maintained };
     let encoded = next === REMOVE ? undefined : codec.encode(next, update);
     if (encoded !== undefined && encoded.id !== id) {
       const message = `${patched ? "patch" : "update"}() cannot change the primary key of ${layout.describe(id)} to ${show(keyOf(encoded.id))}; delete and insert the record in one transaction`;

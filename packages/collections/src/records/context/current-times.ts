@@ -1,6 +1,6 @@
 /**
  * Guesses whether a value is the current time. Generated values are usually found by reading a
- * record twice (see `generated-values.ts`), but a default that reads the clock can give the same
+ * record twice (see `generated-defaults.ts`), but a default that reads the clock can give the same
  * value both times. So a time within two seconds of now counts as generated, unless the stored
  * record has it.
  */

@@ -1,0 +1,167 @@
+/** A read stores a default that another read might not repeat, in any field. */
+import { randomUUID } from "node:crypto";
+import { Bitcask } from "@titan/bitcask";
+import { MemoryFileSystem } from "@titan/platform/testing";
+import * as v from "valibot";
+import { describe, expect, test, vi } from "vitest";
+import { z } from "zod";
+import { openCollection } from "../src/index.js";
+import { allow } from "./migrations.js";
+import { openStore } from "./open-store.js";
+
+const User = z.object({ id: z.number(), name: z.string() });
+const token = z.string().default(() => randomUUID());
+const WithToken = User.extend({ token });
+const NOT_STORED = { code: "COLLECTION_DECODE_FAILED", message: expect.stringContaining("token") };
+
+async function deploy(schema: z.ZodType, old: object = {}, backend = "store") {
+  const { db } = await openStore(backend);
+  const bare = await openCollection(db, "users", { key: "id" });
+  await bare.put({ id: 1, name: "Ada", ...old });
+  const indexes = { name: { fields: ["name"], unique: true } } as const;
+  const options = { key: "id", schema: schema as typeof WithToken, indexes } as const;
+  return { db, bare, users: await openCollection(db, "users", options) };
+}
+
+type Users = Awaited<ReturnType<typeof deploy>>["users"];
+
+async function watched(users: Users) {
+  for await (const event of users.watch({ initial: true }))
+    if (event.type === "put") return event.record;
+  return undefined;
+}
+
+async function first<T>(items: AsyncIterable<T>) {
+  for await (const item of items) return item;
+  return undefined;
+}
+
+describe.each(["store", "test server"])("on the %s", (backend) => {
+  test.each<[string, (users: Users) => Promise<unknown>]>([
+    ["get", (users) => users.get(1)],
+    ["getMany", async (users) => (await users.getMany([1, 1]))[1]],
+    ["a unique get", (users) => users.by.name.get("Ada")],
+    ["list", async (users) => (await users.list()).items[0]],
+    ["a filtered list", async (users) => (await users.list({ filter: (u) => u.token })).items[0]],
+    ["iterate", (users) => first(users.by.name.iterate())],
+    ["live", async (users) => (await first(users.live()))!.items[0]],
+    ["watch", watched],
+    ["update", (users) => users.update(1, (user) => user)],
+    ["an update that changes nothing", (users) => users.update(1, () => undefined)],
+    ["patch", (users) => users.patch(1, { name: "Grace" })],
+  ])("%s returns the token that is stored", async (_, read) => {
+    const { bare, users } = await deploy(WithToken, { other: 7 }, backend);
+    const shown = await read(users);
+    expect(shown).toMatchObject({ token: expect.any(String) });
+    expect(await bare.get(1)).toEqual({ ...(shown as object), other: 7 });
+  });
+
+  test("concurrent reads agree", async () => {
+    const { users } = await deploy(WithToken, {}, backend);
+    const reads = await Promise.all(Array.from({ length: 8 }, () => users.get(1)));
+    expect(new Set(reads.map((user) => user!.token)).size).toBe(1);
+  });
+
+  test("a transaction stores it, and a read-only one is refused", async () => {
+    const { db, bare, users } = await deploy(WithToken, {}, backend);
+    const read = (readOnly: boolean) => db.transaction((tx) => users.in(tx).get(1), { readOnly });
+    await expect(read(true)).rejects.toMatchObject(NOT_STORED);
+    expect(await read(false)).toEqual(await bare.get(1));
+    expect(await read(true)).toEqual(await bare.get(1));
+  });
+});
+
+const date = z.codec(z.number(), z.date(), { decode: (ms) => new Date(ms), encode: Number });
+const addToken = (user: unknown) =>
+  Object.assign(user as object, { token: randomUUID(), ...(user as object) });
+const valibot = {
+  id: v.number(),
+  name: v.string(),
+  token: v.nullish(v.string(), randomUUID as () => string),
+};
+
+test.each<[string, unknown, object]>([
+  ["a nested field", User.extend({ mail: z.object({ token }) }), { mail: {} }],
+  [
+    "an array's items",
+    User.extend({ keys: z.array(z.object({ token })) }),
+    { keys: [{}, { token: "a" }, {}] },
+  ],
+  ["a whole object", User.extend({ mail: z.object({ token }).prefault({}) }), {}],
+  ["the current time", User.extend({ at: z.number().default(() => Date.now()) }), {}],
+  ["a date with a codec", User.extend({ at: date.default(() => new Date()) }), {}],
+  ["a transform", User.extend({ token: z.string().optional() }).transform(addToken), {}],
+  [
+    "a function that changes its argument",
+    z.preprocess(addToken, User.extend({ token: z.string() })),
+    {},
+  ],
+  ["Valibot's default for null", v.object(valibot), { token: null }],
+])("a value for %s is stored", async (_, schema, old) => {
+  const { bare, users } = await deploy(schema as z.ZodType, old);
+  const before = await bare.get(1);
+  const shown = await users.get(1);
+  expect(await bare.get(1)).not.toEqual(before);
+  vi.setSystemTime(Date.now() + 60_000);
+  const later = await users.get(1).finally(() => vi.useRealTimers());
+  expect(later).toEqual(shown);
+});
+
+test("a choice that often repeats is stored for every record", async () => {
+  let calls = 0;
+  const group = z.string().default(() => (++calls % 10 === 0 ? "b" : "a"));
+  const { bare, users } = await deploy(User.extend({ group }));
+  await bare.putMany([2, 3, 4, 5].map((id) => ({ id, name: `${id}` })));
+  expect((await users.list()).items).toEqual((await bare.list()).items);
+});
+
+test("constant and derived values are not stored", async () => {
+  const schema = User.extend({ plan: z.string().default("free") }).transform((user) => ({
+    ...user,
+    size: user.name.length,
+  }));
+  const { bare, users } = await deploy(schema);
+  await bare.put({ id: 2, name: "Grace" });
+  const before = await bare.list();
+  expect((await users.list()).items).toMatchObject([{ plan: "free", size: 3 }, { size: 5 }]);
+  expect(await bare.list()).toEqual(before);
+});
+
+test("an older version stores its default in a migrated record", async () => {
+  const { db, users } = await deploy(WithToken);
+  const migrations = [allow("count", (user) => ({ ...user, runs: (user.runs ?? 0) + 1 }))];
+  const newer = await openCollection(db, "users", { key: "id", migrations });
+  const { token } = (await users.get(1))!;
+  expect(await newer.get(1)).toEqual({ id: 1, name: "Ada", runs: 1, token });
+});
+
+test("count and deleteMany fail only if their filter reads a value that is not stored", async () => {
+  const { users } = await deploy(WithToken);
+  const filter = (user: { token: string }) => user.token > "8";
+  await expect(users.count({ filter })).rejects.toMatchObject(NOT_STORED);
+  await expect(users.deleteMany({ filter })).rejects.toMatchObject(NOT_STORED);
+  expect(await users.count({ filter: (user) => user.name === "Ada" })).toBe(1);
+  expect(await users.deleteMany({ filter: (user) => user.name === "Ada" })).toBe(1);
+});
+
+test("a read-only program is refused until the migration that the error names has run", async () => {
+  const ports = { fileSystem: new MemoryFileSystem() };
+  const migrations = [allow("store-defaults", (record) => record)];
+  {
+    await using db = await Bitcask.open("/db", { ports });
+    await (await openCollection(db, "users", { key: "id" })).put({ id: 1, name: "Ada" });
+  }
+  {
+    await using db = await Bitcask.open("/db", { ports, readOnly: true });
+    const users = await openCollection(db, "users", { key: "id", schema: WithToken });
+    await expect(users.get(1)).rejects.toThrow("store-defaults");
+    await expect(users.list()).rejects.toMatchObject(NOT_STORED);
+  }
+  {
+    await using db = await Bitcask.open("/db", { ports });
+    await openCollection(db, "users", { key: "id", schema: WithToken, migrations });
+  }
+  await using db = await Bitcask.open("/db", { ports, readOnly: true });
+  const users = await openCollection(db, "users", { key: "id", schema: WithToken, migrations });
+  expect(await users.get(1)).toEqual((await users.list()).items[0]);
+});
