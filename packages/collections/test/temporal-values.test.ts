@@ -60,7 +60,8 @@ test("a schema may store one as text, unless it is indexed", async () => {
   const event = { id: 1, at: new Instant(500) };
   const plain = await openCollection(db, "plain", { key: "id", schema });
   expect((await plain.put(event)).at.epochMilliseconds).toBe(500);
-  const sorted = await openCollection(db, "sorted", { key: "id", schema, indexes });
+  const untyped: z.ZodType<Record<string, unknown>> = schema;
+  const sorted = await openCollection(db, "sorted", { key: "id", schema: untyped, indexes });
   await expect(sorted.put(event)).rejects.toThrow("store it as a number");
 });
 
