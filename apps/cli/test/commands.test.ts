@@ -299,6 +299,7 @@ describe("status", () => {
         "data        1.5 KiB live, 512 bytes dead",
         "data files  3",
         "disk free   64 GiB",
+        "key memory  1 KiB of 1 GiB",
         "limits      key 65,535 bytes; value 4 MiB; batch 1,000 operations, 16 MiB",
         "",
       ].join("\n"),

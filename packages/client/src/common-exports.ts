@@ -145,7 +145,14 @@ export type {
   WatchPosition as CommonWatchPosition,
   WriteOperation as CommonWriteOperation,
 } from "@titan/kv-common";
-export type { BalancerPlan, BlockedWork, Stall, Trouble } from "@titan/platform/status-sentences";
+export type {
+  BalancerActivity,
+  BalancerPlan,
+  BlockedWork,
+  Stall,
+  Trouble,
+  TroubleValue,
+} from "@titan/platform/status-sentences";
 export type { HotSpot } from "./features/admin/cluster-status.js";
 export type { StatusOptions } from "./features/admin/status-request.js";
 export type { TitanClient as TitanClientApi } from "./features/client/api.js";

@@ -26,7 +26,6 @@ async function compare(client: TitanClient, entries: KeyValue[], more: Partial<C
     yield { keyspaceId: 1, asOfMs: calls.wallMs(), entries };
   }
   const actions: string[] = [];
-  const doubtful: string[] = [];
   for await (const { keys } of differences({
     calls,
     source: { pages },
@@ -38,13 +37,11 @@ async function compare(client: TitanClient, entries: KeyValue[], more: Partial<C
     ttl: "deadline",
     ...more,
   })) {
-    for (const { mayBeLock, wanted } of keys)
-      if (mayBeLock) doubtful.push(Buffer.from(wanted.key).toString());
     actions.push(
       ...keys.map(({ action, wanted }) => `${Buffer.from(wanted.key).toString()} ${action}`),
     );
   }
-  return { actions: actions.sort(), doubtful: doubtful.sort(), passes };
+  return { actions: actions.sort(), passes };
 }
 
 test("comparing a backup with live data visits each key once, even over several passes", async () => {
@@ -69,32 +66,19 @@ test("a restore preserves held locks, but not ordinary values that resemble lock
   const client = server.client();
   for (const key of ["lock/new", "lock/saved"]) await client.lock(key, { ttlMs: HOUR_MS });
   for (const key of ["token/new", "token/saved"]) await client.put(key, TOKEN, { ttlMs: HOUR_MS });
-  // As an earlier release writes a lock.
-  for (const key of ["earlier/new", "earlier/saved", "token/shortened"]) {
-    await client.put(key, TOKEN, { ttlMs: 59_000 });
-  }
-  const { actions } = await compare(client, [
-    entry("earlier/saved", TOKEN, 50_000),
-    ...["lock/saved", "token/saved", "token/shortened"].map((key) => entry(key, "old", HOUR_MS)),
-  ]);
+  await client.put("token/shortened", TOKEN, { ttlMs: 59_000 });
+  const saved = ["lock/saved", "token/saved", "token/shortened"];
+  const { actions } = await compare(
+    client,
+    saved.map((key) => entry(key, "old", HOUR_MS)),
+  );
   expect(actions).toEqual([
-    "earlier/new locks",
-    "earlier/saved locks",
     "lock/new locks",
     "lock/saved locks",
     "token/new deleted",
     "token/saved overwritten",
     "token/shortened overwritten",
   ]);
-});
-
-test("comparing a backup with live data flags changed keys that may be locks of an earlier release", async () => {
-  await using server = createTestServer();
-  const client = server.client();
-  for (const key of ["new", "saved"]) await client.put(key, TOKEN, { ttlMs: HOUR_MS });
-  await client.put("too-long", TOKEN, { ttlMs: 25 * HOUR_MS });
-  const saved = [entry("saved", "old"), entry("released", TOKEN, HOUR_MS)];
-  expect((await compare(client, saved)).doubtful).toEqual(["new", "released", "saved"]);
 });
 
 test.each([true, false])(

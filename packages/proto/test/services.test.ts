@@ -44,6 +44,7 @@ test("a partial request reaches the server with defaults filled in and plain Uin
   const response = await client.put({ key: Buffer.from("k"), value: new Uint8Array(70_000) });
   expect(seen).toStrictEqual({
     key: Uint8Array.of(107),
+    lateAnswerMs: undefined,
     quorum: undefined,
     value: new Uint8Array(70_000),
     keyspace: "",

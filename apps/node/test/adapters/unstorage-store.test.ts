@@ -6,7 +6,7 @@ import { Bitcask } from "@titan/bitcask";
 import { openShared } from "@titan/bitcask/shared";
 import defaultDriver, { bitcaskDriver } from "@titan/bitcask/unstorage";
 import { createStorage } from "unstorage";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 
 function newDirectory(): string {
   const directory = mkdtempSync(join(tmpdir(), "titan-unstorage-"));
@@ -74,9 +74,6 @@ test("with `shared`, a driver joins a shared store, and leaves it when disposed"
   expect(await db.get("k")).toBe("2");
 });
 
-test("a `shared` that is not a boolean causes a warning, as in earlier releases", () => {
-  const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
-  onTestFinished(() => warn.mockRestore());
-  bitcaskDriver({ store: "data", shared: "yes" as never });
-  expect(warn.mock.calls[0]?.[0]).toContain("true or false");
+test("a `shared` that is not a boolean is refused", () => {
+  expect(() => bitcaskDriver({ store: "data", shared: "yes" as never })).toThrow("true or false");
 });

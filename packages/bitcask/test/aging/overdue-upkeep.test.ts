@@ -105,16 +105,21 @@ test("on a full disk, a write waits for a merge no longer than the store's maxWa
   const resumeMerge = stallMerge();
   const options = { ...SMALL_FILES, mergesBeforeWrites: false, minSpareBytes: 0, maxWaitMs: 100 };
   const db = await fixture.open(options);
-  await db.put("other", "value");
-  while (!db.stats().merge.isRunning) await fixture.clock.advanceAsync(100);
+  const pass = async (ms: number) => {
+    for (let step = 0; step < ms; step++) {
+      await yieldToEventLoop();
+      fixture.clock.advance(1);
+    }
+  };
+  await pass(10_000);
+  expect(db.stats().merge.isRunning).toBe(true);
   fixture.fileSystem.capacityBytes = fixture.fileSystem.snapshot().usedBytes();
   const onFailure = vi.fn();
-  const writing = db.put("large", "x".repeat(20_000)).catch(onFailure);
+  db.put("large", "x".repeat(20_000)).catch(onFailure);
 
-  await fixture.clock.advanceAsync(50);
+  await pass(50);
   expect(onFailure).not.toHaveBeenCalled();
-  await fixture.clock.advanceAsync(200);
-  await writing;
+  await pass(500);
 
   expect(onFailure.mock.calls).toMatchObject([
     [{ code: "BITCASK_DISK_FULL", outcome: "not-applied" }],

@@ -77,7 +77,7 @@ test("an older store without reserved space opens on a full disk once there is r
   fill(fixture);
   await expect(fixture.open()).rejects.toMatchObject({
     code: "BITCASK_DISK_FULL",
-    message: expect.stringMatching(/64 KiB.*openReadOnly/),
+    message: expect.stringMatching(/64 KiB.*readOnly: true/),
   });
   fixture.fileSystem.capacityBytes += 250;
   const again = await fixture.open();

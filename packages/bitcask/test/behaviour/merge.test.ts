@@ -122,7 +122,7 @@ test("a background merge that failed on a full disk is retried automatically", a
   const onEvent = (event: BitcaskEvent) => {
     if (event.type === "merge-failed") failures.push(event.error);
   };
-  const db = await fixture.open({ ...SMALL_FILES, onEvent });
+  const db = await fixture.open({ ...SMALL_FILES, mergesBeforeWrites: false, onEvent });
   const mend = fixture.fileSystem.faults.add({ kind: "create", path, fault, times: 1000 });
   await until(() => failures.length > 0);
   mend();
