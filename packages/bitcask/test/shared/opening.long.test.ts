@@ -140,7 +140,7 @@ describe("options", () => {
   test("that cannot work are refused before anything is created", async () => {
     const directory = join(newDirectory(), "store");
     const refused = (options: object) => expect(openShared(directory, options)).rejects;
-    await refused({ readOnly: true }).toThrow("openReadOnly");
+    await refused({ readOnly: true }).toThrow("a reader creates none");
     await refused({ ports: { fileSystem: new MemoryFileSystem() } }).toThrow("real file system");
     await refused({ timeoutMs: 0 }).toThrow(RangeError);
     await refused({ fsync: true }).toThrow("use sync");
