@@ -176,20 +176,24 @@ test("an on-disk state machine must return its applied index", async () => {
   await expect(world.open(1, silent)).rejects.toThrow("the result of stateMachine.open()");
 });
 
-test("a restore that does not wait for its chunks causes a warning", async () => {
-  const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
+test.each<[string, (chunks: AsyncIterable<Uint8Array>) => unknown]>([
+  ["ignores its chunks", () => {}],
+  ["does not wait for its chunks", (chunks) => void chunks[Symbol.asyncIterator]().next()],
+  ["closes its chunks early", (chunks) => chunks[Symbol.asyncIterator]().return?.()],
+])("a group does not start if its restore %s", async (_, restore) => {
   world = new HostWorld();
   await world.start(1);
   const options = { compaction: { everyEntries: 1 } };
   const group = await world.open(1, new JournalMachine(), { founders: FOUNDERS, options });
   await world.settled(group.propose(bytes("a")));
   await world.run(10);
-  for (const members of [{}, { restore() {} }]) {
-    expect(warn).not.toHaveBeenCalled();
-    await world.settled(world.host(1).closeGroup(1));
-    await world.open(1, machine(members));
-  }
-  expect(warn.mock.calls[0]?.[0]).toContain("restore() returned before it had read all chunks");
+  await world.settled(world.host(1).closeGroup(1));
+  await expect(world.open(1, machine({ restore }))).rejects.toThrow(
+    "restore() returned before it had read all chunks",
+  );
+  const whole = new JournalMachine();
+  await world.open(1, whole);
+  expect(whole.lines).toHaveLength(1);
 });
 
 test("the in-memory log and the log inspection functions validate their arguments", async () => {

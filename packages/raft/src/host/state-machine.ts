@@ -40,7 +40,10 @@ export interface InMemoryStateMachine {
    * time.
    */
   readonly snapshotIsCopy?: boolean | undefined;
-  /** Replaces the state. Called at start too, when there is a snapshot. */
+  /**
+   * Replaces the state. Called at start too, when there is a snapshot. The group stops if this
+   * resolves before it has read all chunks.
+   */
   restore(chunks: AsyncIterable<Uint8Array>): Promise<void>;
   /** Called once, when the group closes. */
   close?(): Promise<void>;
@@ -87,6 +90,7 @@ export interface OnDiskStateMachine {
   /**
    * Replaces the state by a snapshot, durably, so that its last applied index is `snapshot.index`.
    * After a crash in the middle, `open` must return a lower index, and the host restores again.
+   * The group stops if this resolves before it has read all chunks.
    */
   restore(snapshot: {
     readonly index: number;

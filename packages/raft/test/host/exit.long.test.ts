@@ -39,7 +39,7 @@ const HOSTS = `
     kind: "in-memory",
     apply: (commands) => commands.map(() => undefined),
     snapshot: () => [new Uint8Array(2 ** 22)],
-    restore: async () => {},
+    restore: async (chunks) => { for await (const _ of chunks); },
   };
   async function start(nodeId, voters) {
     const snapshots = { fileSystem: new NodeFileSystem(), directory: "snapshots-" + nodeId };

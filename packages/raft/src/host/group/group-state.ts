@@ -1,7 +1,6 @@
 /** Opens, restores and snapshots a group's replicated state: its state machine and its sessions. */
 
 import { isError } from "@titan/platform";
-import { warnOnce } from "../../core/arguments.js";
 import type { LogStorage, Snapshot, SnapshotMeta } from "../../core/storage.js";
 import { RaftHostError } from "../errors.js";
 import { catchUp } from "../logged-commands.js";
@@ -76,14 +75,45 @@ export async function restoreState(
     const split = await splitState(chunks);
     sessions.load(decodeSessions(split.sessions));
     if (what === "sessions") return;
-    const { state } = split;
-    if (machine.kind === "in-memory") await machine.restore(state);
-    else await machine.restore({ index: snapshot.meta.index, chunks: state });
-    // The file is fully verified only at its end, so read any chunks that the state machine has
-    // skipped.
-    for await (const unread of state) if (unread.length > 0) warnOnce(RESTORE_UNFINISHED);
+    await restoreWhole(split.state, (state) =>
+      machine.kind === "in-memory"
+        ? machine.restore(state)
+        : machine.restore({ index: snapshot.meta.index, chunks: state }),
+    );
   } finally {
     await chunks.return(undefined);
+  }
+}
+
+/** @throws TypeError unless `restore` has received all bytes of `state` by the time it resolves */
+async function restoreWhole(
+  state: AsyncIterator<Uint8Array>,
+  restore: (chunks: AsyncIterable<Uint8Array>) => Promise<void>,
+): Promise<void> {
+  let hasReturned = false;
+  let failure: { readonly error: unknown } | undefined;
+  // This iterator has no `return`, so a loop that ends early cannot hide the remaining chunks.
+  const chunks: AsyncIterableIterator<Uint8Array> = {
+    [Symbol.asyncIterator]: () => chunks,
+    async next() {
+      try {
+        const next = await state.next();
+        if (hasReturned && next.done !== true && next.value.length > 0)
+          failure ??= { error: new TypeError(RESTORE_UNFINISHED) };
+        return next;
+      } catch (error) {
+        // The state is incomplete even if the state machine catches this error.
+        failure ??= { error };
+        throw error;
+      }
+    },
+  };
+  await restore(chunks);
+  hasReturned = true;
+  // The file is fully verified only at its end, which the state machine need not have asked for.
+  for (let isDone = false; !isDone; ) {
+    isDone = (await chunks.next()).done === true;
+    if (failure !== undefined) throw failure.error;
   }
 }
 
