@@ -1,5 +1,5 @@
 import { runInNewContext } from "node:vm";
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import {
   hashTagOfRange,
   placeShards,
@@ -87,14 +87,11 @@ describe("arguments", () => {
     expect([2, 3].map(TokenRanges.even).map(({ count }) => count)).toEqual([2, 3]);
   });
 
-  test("a node may have fields of its own, and a misspelled one warns once", () => {
-    const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
-    const nodes = [{ id: "a", host: "a.example", wieght: 2 }];
-    for (let round = 0; round < 2; round += 1) expect(new Ring(nodes).ownerOf("k")).toBe("a");
-    expect(warn.mock.calls.map(([message]) => message)).toEqual([
-      'a ring ignores the field "wieght" of a node; use weight',
-    ]);
-    warn.mockRestore();
+  test("a node may have fields of its own, but not a misnamed weight or zone", () => {
+    const node = { id: "a", host: "a.example", white: true, zones: undefined };
+    expect(new Ring([node]).ownerOf("k")).toBe("a");
+    for (const field of ["wieght", "vnodes", "Zone"])
+      expect(() => new Ring([{ ...node, [field]: 2 }])).toThrow(`the field "${field}" of node a`);
   });
 });
 

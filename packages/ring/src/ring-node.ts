@@ -1,6 +1,6 @@
 /** The nodes of a ring, and their defaults. */
 
-import { isRecord, warnOnce, wrongType } from "@titan/platform/portable-checks";
+import { isRecord, wrongType } from "@titan/platform/portable-checks";
 import { checkNumber } from "./checks.js";
 
 /** A node that takes a share of the keys. */
@@ -27,17 +27,17 @@ export interface ResolvedNode {
 const WEIGHTS = { least: 0.01, most: 1000 };
 
 /**
- * Field names that are probably a mistake for `weight` or `zone`, and cause a warning. Other extra
+ * Field names that are probably a mistake for `weight` or `zone`, and are refused. Other extra
  * fields, such as an address, are allowed.
  */
 const MISNAMED: readonly (readonly [field: "weight" | "zone", names: RegExp])[] = [
-  ["weight", /^(w[eight]{4,6}s?|vnodes|virtualNodes)$/i],
+  ["weight", /^(?!white$)(w[eight]{4,6}s?|vnodes|virtualNodes)$/i],
   ["zone", /^zones?$/i],
 ];
 
 /**
  * @param name of the argument, for messages
- * @throws TypeError for a wrong type; RangeError for an empty id and a weight out of range
+ * @throws TypeError for a wrong type or a misnamed field; RangeError for an empty id and a weight out of range
  */
 export function resolveNode(node: RingNode, name: string): ResolvedNode {
   if (!isRecord(node)) throw wrongType(name, 'an object such as { id: "cache-1" }', node);
@@ -50,9 +50,12 @@ export function resolveNode(node: RingNode, name: string): ResolvedNode {
   }
   for (const [field, names] of MISNAMED) {
     if (node[field] !== undefined) continue;
-    const given = Object.keys(node).find((other) => other !== field && names.test(other));
-    if (given !== undefined)
-      warnOnce(`a ring ignores the field "${given}" of a node; use ${field}`);
+    const isMisnamed = (other: string): boolean => names.test(other) && node[other] !== undefined;
+    const given = Object.keys(node).find(isMisnamed);
+    if (given === undefined) continue;
+    throw new TypeError(
+      `a ring does not read the field "${given}" of node ${id}; use ${field}, or rename a field of your own`,
+    );
   }
   return { id, weight, zone };
 }

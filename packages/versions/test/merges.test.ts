@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { type ChangeOptions, LWW, type Merge, ORMap, ORSet } from "../src/index.js";
+import { type ChangeOptions, LWW, ORMap, ORSet } from "../src/index.js";
+import type { Merge } from "../src/merges/tag.js";
 import { checkProperty } from "./check-property.js";
 
 const KEYS = ["__proto__", "milk", "tea"];

@@ -95,34 +95,35 @@ test("a counter does not grow with each restart of a named writer, even with con
   expect(warnings).toEqual([]);
 });
 
-test("a named writer's change to a stale or empty copy of a counter is still counted", () => {
-  captureWarnings();
+test("a named writer's change to a stale or empty copy of a counter is counted by forceMerge", () => {
   const stale = afterRestarts(undefined, 5, "stale");
   const current = afterRestarts(stale, 95, "stale");
   for (const copy of [stale, undefined]) {
     const changed = PNCounter.add(copy, 1_000, newProcess("stale"));
-    expect(PNCounter.value(PNCounter.merge(current, changed))).toBe(1_100);
+    expect(PNCounter.value(PNCounter.forceMerge(current, changed))).toBe(1_100);
   }
 });
 
-test("a change that is merged after many restarts of its writer is either counted or reported in a warning", () => {
-  const warnings = captureWarnings();
+test("a change that is merged after many restarts of its writer is counted, or the merge fails", () => {
   const outcomes = [0, 16, 31, 32, 33, 34, 70].map((restarts) => {
     const writer = `late-${restarts}`;
     const start = afterRestarts(undefined, 40, writer);
     const unmerged = afterRestarts(start, 1, writer);
-    const merged = PNCounter.merge(afterRestarts(start, restarts, writer), unmerged);
-    if (PNCounter.value(merged) === 41 + restarts) return "counted";
-    return warnings.some((text) => text.includes(`"${writer}"`)) ? "warned" : "lost";
+    try {
+      const merged = PNCounter.merge(afterRestarts(start, restarts, writer), unmerged);
+      return PNCounter.value(merged) === 41 + restarts ? "counted" : "lost";
+    } catch (error) {
+      expect(String(error)).toMatch(new RegExp(`^RangeError: .*"${writer}".*forceMerge`));
+      return "refused";
+    }
   });
-  expect(outcomes).toEqual([...Array(5).fill("counted"), "warned", "warned"]);
+  expect(outcomes).toEqual([...Array(5).fill("counted"), "refused", "refused"]);
 });
 
 test("merges of named writers agree in any order, and after a merge by an earlier release", () => {
-  captureWarnings();
   const start = afterRestarts(undefined, 40, "order");
   const [a, b, c] = [1, 3, 50].map((count) => afterRestarts(start, count, "order"));
-  const { merge } = PNCounter;
+  const merge = PNCounter.forceMerge;
   expect(merge(merge(a!, b!), c!)).toEqual(merge(a!, merge(c!, b!)));
   const union = new Map([...a!.shares, ...b!.shares].map((share) => [share[0], share]));
   const shares = [...union.values()].sort(([x], [y]) => (x < y ? -1 : 1));

@@ -67,13 +67,22 @@ function writerOf(options: CounterOptions | undefined): string | undefined {
 
 const isSafe = (value: bigint): boolean => Number.isSafeInteger(Number(value));
 
-function combine(shares: readonly Share[]): PNCounter {
+function combine(shares: readonly Share[], onDoubt?: (writer: string) => void): PNCounter {
   const latest = new Map<string, Share>();
   for (const share of shares) {
     const [, changes = -1, sum = 0] = latest.get(share[0]) ?? [];
     if (share[1] > changes || (share[1] === changes && share[2] > sum)) latest.set(share[0], share);
   }
-  return { shares: withoutReplaced([...latest.values()].sort(([a], [b]) => (a < b ? -1 : 1))) };
+  const sorted = [...latest.values()].sort(([a], [b]) => (a < b ? -1 : 1));
+  return { shares: withoutReplaced(sorted, onDoubt) };
+}
+
+function refuseLoss(writer: string): never {
+  throw new RangeError(
+    `the merge could lose changes of the writer "${writer}", because one copy is many of that ` +
+      "writer's processes behind; to accept that, use PNCounter.forceMerge(). Give processes that " +
+      "run at the same time different names, or omit the name",
+  );
 }
 
 function newName(
@@ -133,6 +142,11 @@ export const PNCounter = {
     throw new RangeError(`the counter's value, ${total}, exceeds ±(2^53 - 1)`);
   },
 
+  /** @throws RangeError if a copy is so far behind a named writer that changes could be lost */
   merge: (a: PNCounter, b: PNCounter): PNCounter =>
+    combine([...sharesOf("a", a), ...sharesOf("b", b)], refuseLoss),
+
+  /** As `merge`, but it accepts the loss of such changes. */
+  forceMerge: (a: PNCounter, b: PNCounter): PNCounter =>
     combine([...sharesOf("a", a), ...sharesOf("b", b)]),
 } as const;

@@ -8,9 +8,8 @@
  *
  * Tags sort by time, so a change of a stale copy is not replaced. A change can be lost only if it
  * stays unmerged while many later shares are started. The digest of the shares in a total shows when
- * that may have happened.
+ * that may have happened, and `merge` then refuses.
  */
-import { warnOnce } from "@titan/platform/portable-checks";
 import { type ChangeOptions, createTag, hashOf, TAG_LENGTH } from "./tag.js";
 
 /** A sequence of changes in which each has seen the one before: its name, length and sum. */
@@ -71,8 +70,14 @@ export function totalOf(shares: readonly Share[]): bigint {
   return shares.reduce((total, [, , sum]) => total + BigInt(sum), 0n);
 }
 
-/** Drops the shares that a total replaces, and warns unless they are exactly those in the total. */
-export function withoutReplaced(sorted: readonly Share[]): readonly Share[] {
+/**
+ * Drops the shares that a total replaces.
+ * @param onDoubt called if those of a writer are not exactly the shares in its total
+ */
+export function withoutReplaced(
+  sorted: readonly Share[],
+  onDoubt?: (writer: string) => void,
+): readonly Share[] {
   const earlierByWriter = new Map<string, Share[]>();
   const replaced = new Set<Share>();
   for (const share of sorted) {
@@ -81,19 +86,10 @@ export function withoutReplaced(sorted: readonly Share[]): readonly Share[] {
     const earlier = earlierByWriter.get(writer) ?? [];
     earlierByWriter.set(writer, earlier);
     if (digest !== undefined && earlier.length > 0) {
-      if (digestOf(earlier) !== digest) warnOfLoss(writer);
+      if (onDoubt && digestOf(earlier) !== digest) onDoubt(writer);
       for (const one of earlier.splice(0)) replaced.add(one);
     }
     earlier.push(share);
   }
   return replaced.size === 0 ? sorted : sorted.filter((share) => !replaced.has(share));
-}
-
-function warnOfLoss(writer: string): void {
-  warnOnce(
-    `a PNCounter may have lost changes of the writer "${writer}", because it was merged with a copy ` +
-      "that is many of that writer's processes behind; give processes that run at the same time " +
-      "different names, or omit the name",
-    "TitanValueWarning",
-  );
 }
