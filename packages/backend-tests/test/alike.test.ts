@@ -54,9 +54,9 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
       DECODE_FAILED,
     );
     expect(await older.get("b")).toEqual({ born: 1815 });
-    const error = await db.take({ prefix: "", limit: 2 }).catch((error) => error);
-    expect(error).toMatchObject({ ...DECODE_FAILED, taken: { length: 2 } });
-    expect(Buffer.from(error.taken[1].value).toString()).toBe('{"born":1815}');
+    const taken = await db.take({ prefix: "", limit: 2, onError: () => {} });
+    expect(taken).toMatchObject([{ key: "a", value: { age: 36 } }]);
+    expect(await older.getMany(["a", "b"])).toEqual([undefined, { born: 1815 }]);
   });
 
   test("a value that the schema could not read back is not written", async () => {

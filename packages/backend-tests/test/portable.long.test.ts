@@ -141,7 +141,18 @@ test.each<[string, string, (db: Db) => Promise<unknown>]>([
     (db) => db.transaction((tx) => tx.delete("text"), { ...LONG_TIMEOUT, readOnly: true }),
   ],
   ["decode-failed", "not-applied", (db) => db.view({ values: "json" }).get("text")],
-  ["decode-failed", "applied", (db) => db.view({ values: "json" }).take({ prefix: "text" })],
+  ["decode-failed", "not-applied", (db) => db.view({ values: "json" }).take({ prefix: "text" })],
+  [
+    "decode-failed",
+    "applied",
+    (db) =>
+      db.view({ values: "json" }).txn({
+        then: [
+          { type: "put", key: "number", value: 1 },
+          { type: "get", key: "text" },
+        ],
+      }),
+  ],
   [
     "other",
     "unknown",

@@ -37,6 +37,24 @@ describe.each(Object.keys(BACKENDS))("%s", (backend) => {
     expect(await db.get("kept")).toBe(1);
   });
 
+  test("a value is refused if a part of it reads back empty", async () => {
+    const db = json.view({ values: superjson });
+    await expect(db.put("emptied", { bytes: new ArrayBuffer(1) })).rejects.toThrow(
+      "bytes: the serializer reads this ArrayBuffer back as {}",
+    );
+    await expect(db.putMany([["emptied", { all: new Set([Promise.resolve()]) }]])).rejects.toThrow(
+      "all[0]: the serializer reads this Promise back as {}",
+    );
+    expect(await db.has("emptied")).toBe(false);
+  });
+
+  test("even the first value is refused if the serializer cannot parse it", async () => {
+    const parse = (text: string): unknown => z.object({ age: z.number() }).parse(JSON.parse(text));
+    const db = json.view({ values: { stringify: JSON.stringify, parse } });
+    await expect(db.put("first", { age: "37" })).rejects.toThrow("make it a codec");
+    expect(await db.has("first")).toBe(false);
+  });
+
   test("a value with a cycle is stored", async () => {
     const cycle = { all: new Set<unknown>() };
     cycle.all.add(cycle);
@@ -168,46 +186,16 @@ test("plain JSON warns once about dates and once about buffers, unless they are 
   ]);
 });
 
-test("a collection without a schema warns once about dates, and update warns about an ambiguous item", () => {
+test("a collection without a schema warns once about dates", () => {
   const program = `
     import { Bitcask } from "@titan/bitcask";
     import { openCollection, unchecked } from "@titan/collections";
-    import { z } from "zod";
     process.emitWarning = (message) => console.log(message.split(",")[0]);
     const db = await Bitcask.open(":memory:", { values: "json" });
     const open = (schema) => openCollection(db, "c", { key: "id", schema });
     await (await open(unchecked())).put({ id: 1, typed: new Date() });
-    await (await open()).put({ id: 1, list: [new Date(), new Date()] });
-    await db.put("k", [{ n: 1, s: "a", x: 1 }, { n: 2, s: "b", x: 2 }]);
-    const older = db.view({ values: z.array(z.object({ n: z.number(), s: z.string() })) });
-    await older.update("k", () => [{ n: 1, s: "b" }, { n: 2, s: "a" }]);`;
+    await (await open()).put({ id: 1, list: [new Date(), new Date()] });`;
   const options = { cwd: import.meta.dirname, encoding: "utf8" } as const;
   const printed = execFileSync(process.execPath, ["--input-type=module", "-e", program], options);
-  expect(printed.trim().split("\n")).toEqual([
-    "list[0]: a collection stores a Date as JSON",
-    "update() got a copy of an array item that resembles two stored items",
-  ]);
-});
-
-test("a write succeeds with one warning if the serializer reads part of the value back empty, or cannot read it", () => {
-  const program = `
-    import { Bitcask } from "@titan/bitcask";
-    import superjson from "superjson";
-    process.emitWarning = (message) => console.log(message.split(";")[0]);
-    const db = await Bitcask.open(":memory:", { values: superjson });
-    const parse = () => { throw new Error("no private key"); };
-    const writer = db.view({ values: { stringify: superjson.stringify, parse } });
-    for (const n of [1, 2]) {
-      await db.put("a", { n, bytes: new ArrayBuffer(1), all: new Set([Promise.resolve()]) });
-      await writer.put("b", n);
-    }
-    console.log(JSON.stringify([(await db.get("a")).n, await db.get("b")]));`;
-  const options = { cwd: import.meta.dirname, encoding: "utf8" } as const;
-  const printed = execFileSync(process.execPath, ["--input-type=module", "-e", program], options);
-  expect(printed.trim().split("\n")).toEqual([
-    "bytes: the serializer reads this ArrayBuffer back as {}",
-    "all[0]: the serializer reads this Promise back as {}",
-    "a serialized value would not read back: no private key",
-    "[2,2]",
-  ]);
+  expect(printed.trim().split("\n")).toEqual(["list[0]: a collection stores a Date as JSON"]);
 });

@@ -331,9 +331,9 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     await expect(db.increment(key)).rejects.toThrow(TypeError);
   });
 
-  test("increment works on a view whose schema describes objects", async () => {
-    warnings();
-    expect(await view(account).increment(key)).toMatchObject({ value: 1 });
+  test("increment is refused by a view whose schema describes objects", async () => {
+    await expect(view(account).increment(key)).rejects.toThrow('use a view with values: "json"');
+    expect(await view("json").has(key)).toBe(false);
   });
 
   test("a codec may view its input as a typed array, and reuse its output buffer", async () => {
@@ -383,7 +383,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     const take = (limit: number) => view("json").take({ prefix: key, limit, holdMs: 600_000 });
     expect([await take(1), await take(2)]).toMatchObject([[{ value: 1 }], [{ value: 3 }]]);
     expect(warn).toHaveBeenCalledWith(expect.stringContaining(`${key}2`), "TitanValueWarning");
-    await expect(take(1)).rejects.toMatchObject({ ...DECODE_FAILED, taken: { length: 1 } });
+    await expect(take(1)).rejects.toMatchObject(DECODE_FAILED);
     expect(await view("string").get(`${key}0`)).toBe("bad");
   });
 

@@ -152,6 +152,5 @@ export type {
   StoreOf,
 } from "./api/signatures.js";
 export type { Entry, KeyedEntry } from "./model/entries.js";
-export type { TakenBytes } from "./model/errors.js";
 export type { OptionalPorts } from "./model/options.js";
 export type { OpenProgress } from "./model/stats.js";

@@ -85,9 +85,9 @@ export type {
   DeleteRangeOptions,
   RangeOptions,
   ScanOptions,
-  TakeOptions,
 } from "./features/operations/range-calls.js";
 export type * from "./features/operations/snapshot-api.js";
+export type { TakeOptions } from "./features/operations/take.js";
 export type * from "./features/quorum/api.js";
 export type { Mirror, MirrorOptions } from "./features/watch/mirror.js";
 export type { MirrorChange } from "./features/watch/mirror-contents.js";

@@ -317,10 +317,10 @@ test("a new counter under a schema keeps a TTL that another call gives it at onc
   expect((await db.getEntry(key))?.ttlMs).toBeDefined();
 });
 
-test("with a schema that describes records, each increment is a separate write", async () => {
+test("with a schema that describes records, an increment is refused", async () => {
   const validate = () => ({ issues: [{ message: "expected an object" }] });
   const values: StandardSchema = { "~standard": { version: 1, vendor: "test", validate } };
   const db = start().client.view({ values });
-  const results = await Promise.all([db.increment(key), db.increment(key)]);
-  expect(new Set(results.map(({ revision }) => revision)).size).toBe(2);
+  await expect(db.increment(key)).rejects.toThrow('use a view with values: "json"');
+  expect(await db.has(key)).toBe(false);
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { runInNewContext } from "node:vm";
 import { jsonValues } from "@titan/kv-common";
 import * as fc from "fast-check";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test } from "vitest";
 
 const seed = Number(process.env["TITAN_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
 const json = jsonValues<unknown>();
@@ -107,45 +107,24 @@ test("JSON encoding handles toJSON, omitted fields, negative zero and cross-real
   expect(roundTrip(runInNewContext("({ a: [{ b: 1 }] })"))).toEqual({ a: [{ b: 1 }] });
 });
 
-test("an instance with public fields is stored, with one warning about its methods", () => {
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
+test("an instance is stored only if its class has no methods or accessors to lose", () => {
   class Point {
     readonly x = 1;
-    twice(): number {
-      return 2 * this.x;
+  }
+  class Account extends Point {
+    #balance = 5;
+    withdraw(amount: number): number {
+      this.#balance -= amount;
+      return this.#balance;
     }
   }
-  expect(roundTrip([new Point(), new Point()])).toStrictEqual([{ x: 1 }, { x: 1 }]);
-  expect(warn).toHaveBeenCalledOnce();
-});
-
-test("a class instance with accessors is stored as its own fields, whatever the accessors do", () => {
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
-  class Square {
-    readonly side = 2;
+  class Square extends Point {
     get corners(): number {
       return 4;
     }
   }
-  const areaOf = ({ side }: Square): number => side ** 2;
-  class Tile extends Square {
-    get area(): number {
-      return areaOf(this);
-    }
-    get [Symbol.toStringTag](): string {
-      return "Tile";
-    }
-  }
-  // Compilers for ES5 make accessors enumerable.
-  Object.defineProperty(Tile.prototype, "area", { enumerable: true });
-  const shapes = [new Square(), new Tile(), new Tile()];
-  expect(roundTrip(shapes)).toStrictEqual([{ side: 2 }, { side: 2 }, { side: 2 }]);
-  expect(warn.mock.calls.map(([message]) => String(message).split(" ")[0])).toEqual([
-    "Square",
-    "Tile",
-  ]);
-  const hidden = Object.defineProperty(new Square(), "side", { enumerable: false });
-  expect(() => roundTrip(Object.assign(hidden, { id: 1 }))).toThrow("non-enumerable");
+  class Tile extends Square {}
+  expect(roundTrip([new Point()])).toStrictEqual([{ x: 1 }]);
+  for (const instance of [new Account(), new Square(), new Tile()])
+    expect(() => roundTrip({ instance })).toThrow(/^instance: .*give it a toJSON method/);
 });

@@ -22,7 +22,8 @@ test.each([new Error("bug"), refusal, Object.create(null) as Error])(
     const client = server.client({ interceptors: [openTelemetry(), count, count, broken] });
     expect(await client.increment("n")).toMatchObject({ value: 1 });
     expect(await client.take({ prefix: "n" })).toMatchObject([{ key: "n" }]);
-    expect(attempts).toEqual([1, 1, 1, 1]);
+    // Two interceptors each see the increment, and the two requests of the take.
+    expect(attempts).toEqual([1, 1, 1, 1, 1, 1]);
     await expect(client.get("n")).rejects.toBe(thrown);
     expect(warnings).toHaveBeenCalledOnce();
   },
@@ -124,7 +125,7 @@ test("an error says that its write was applied if only the result cannot be deco
   const txn = (...then: (typeof get | typeof put)[]) => failureOf(client.txn({ then }));
   expect(await txn(put, get)).toMatchObject({ ...UNKNOWN, applied: true });
   expect(await txn(get)).not.toHaveProperty("applied");
-  expect(await failureOf(client.take({ prefix: "old" }))).toMatchObject({ applied: true });
+  expect(await failureOf(client.take({ prefix: "old" }))).not.toHaveProperty("applied");
   server.failNext({ method: "put", reason: "INTERNAL", outcome: "applied" });
   expect(await failureOf(client.put("k", 1))).not.toHaveProperty("applied");
 });

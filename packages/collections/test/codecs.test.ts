@@ -1,7 +1,7 @@
 /** Collections and plain values store the same JSON under a schema that converts its input. */
 import { Bitcask } from "@titan/bitcask";
 import * as v from "valibot";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
 import { openCollection } from "../src/index.js";
 import { allow } from "./migrations.js";
@@ -232,18 +232,17 @@ test("a codec that encodes a value differently each time is refused with that ex
   await expect(view.put("k", { id: 1, a: 1 })).rejects.toThrow("differently each time");
 });
 
-test("an update decodes an ambiguous string as codec input, as a put does, and warns", async () => {
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-  onTestFinished(() => warn.mockRestore());
+test("a put decodes an ambiguous string as codec input, and an update refuses it", async () => {
   const { things, view } = await open(withId({ a: textCodec(decodeURI, encodeURI) }));
   const record = { id: 1, a: "a%20b" };
   expect(await things.put(record)).toEqual({ id: 1, a: "a b" });
   await view.put("k", record);
-  expect(await things.update(1, () => record)).toEqual({ id: 1, a: "a b" });
-  expect(await view.update("k", () => record)).toEqual({ id: 1, a: "a b" });
-  expect(warn.mock.calls.map(([text]) => String(text)).join()).toContain(
-    "decoded this value as an input",
-  );
+  const refusal = "cannot be told apart";
+  await expect(things.update(1, () => record)).rejects.toThrow(refusal);
+  await expect(things.patch(1, { a: record.a })).rejects.toThrow(refusal);
+  await expect(view.update("k", () => record)).rejects.toThrow(refusal);
+  expect(await things.update(1, () => ({ id: 1, a: "b c" }))).toEqual({ id: 1, a: "b c" });
+  expect(await view.update("k", () => ({ id: 1, a: "b c" }))).toEqual({ id: 1, a: "b c" });
 });
 
 describe.each([millis, millis.nullable().catch(null)])("a nested codec: %#", (at) => {

@@ -97,22 +97,76 @@ describe.each(Object.entries(UPDATES))("an update of a %s", (kind, update) => {
   });
 });
 
-test("an update of a value warns if it drops a field within a codec's JSON text", async () => {
+describe.each(Object.values(UPDATES))("an update (%#)", (update) => {
+  const id = z.number();
+
+  test("refuses copies of array items that resemble two stored ones, unless nothing is hidden", async () => {
+    type Rota = { rota: [object & { person: string }, object & { person: string }] };
+    const shift = z.object({
+      person: z.string(),
+      day: z.number(),
+      paid: z.boolean().default(true),
+    });
+    const schema = z.object({ id, rota: z.array(shift) });
+    const swap = (old: object) => {
+      const [one, two] = (old as Rota).rota;
+      const rota = [
+        { ...one, person: two.person },
+        { ...two, person: one.person },
+      ];
+      return { ...old, rota };
+    };
+    const rota = [
+      { person: "a", day: 1 },
+      { person: "b", day: 2 },
+    ];
+    const withRooms = rota.map((one) => ({ ...one, room: one.day }));
+    await expect(update(schema, { rota: withRooms }, swap)).rejects.toThrow("made in place");
+    expect(await update(schema, { rota }, swap)).toMatchObject({
+      rota: [
+        { person: "b", day: 1 },
+        { person: "a", day: 2 },
+      ],
+    });
+  });
+});
+
+describe("unknown fields within a codec's JSON text", () => {
   const settings = z.codec(z.string(), z.object({ theme: z.string() }), {
     decode: (text) => JSON.parse(text),
     encode: (value) => JSON.stringify(value),
   });
-  const schema = z.object({ id: z.number(), settings });
-  const stored = { settings: '{"theme":"light","font":"serif"}' };
-  const darken = (old: object) => ({ ...old, settings: { theme: "dark" } });
-  await UPDATES.value(schema, { settings: '{ "theme": "light" }' }, darken);
-  expect(await UPDATES.value(schema, stored, (old) => ({ ...old, id: 2 }))).toMatchObject(stored);
-  expect(warnings()).toEqual([]);
-  expect(await UPDATES.value(schema, stored, darken)).toEqual({
-    id: 1,
-    settings: '{"theme":"dark"}',
+  const text = '{"theme":"light","font":"serif"}';
+  const dark = { theme: "dark" };
+
+  test("are kept by an update of a value, or it fails", async () => {
+    const schema = z.object({ id: z.number(), settings });
+    const stored = { settings: text };
+    const darken = (old: object) => ({ ...old, settings: dark });
+    expect(await UPDATES.value(schema, { settings: '{ "theme": "light" }' }, darken)).toMatchObject(
+      {
+        settings: JSON.stringify(dark),
+      },
+    );
+    expect(await UPDATES.value(schema, stored, (old) => ({ ...old, id: 2 }))).toMatchObject(stored);
+    expect(await UPDATES.value(schema, stored, (old) => old)).toMatchObject(stored);
+    await expect(UPDATES.value(schema, stored, darken)).rejects.toThrow(
+      "settings.font: update() would drop",
+    );
   });
-  expect(warnings()).toEqual([expect.stringContaining("settings.font: update() drops")]);
+
+  test("move and go with their array item", async () => {
+    const schema = z.object({ id: z.number(), all: z.array(settings) });
+    const other = JSON.stringify(dark);
+    const change = (edit: (all: object[]) => object[]) =>
+      UPDATES.value(schema, { all: [text, other] }, (old) => ({
+        ...old,
+        all: edit(Reflect.get(old, "all")),
+      }));
+    expect(await change((all) => all.slice(1))).toEqual({ id: 1, all: [other] });
+    expect(await change((all) => all.toReversed())).toEqual({ id: 1, all: [other, text] });
+    await expect(change((all) => all.with(0, { theme: "blue" }))).rejects.toThrow("all[0].font");
+  });
 });
 
 test("a migration keeps an indexed field that a schema of zod 3 does not declare", async () => {

@@ -251,7 +251,8 @@ describe.each([
     const copy: Change = ({ from }) => ({ from, to: from });
     expect(await changed(lists, { from: [b] }, copy)).toEqual({ from: [b], to: [bob] });
     const narrow: Change = ({ from }) => ({ strict: [from.pop()], from });
-    expect(await changed(lists, { from: [a, b] }, narrow)).toEqual({ from: [a], strict: [bob] });
+    expect(await changed(lists, { from: [a, bob] }, narrow)).toEqual({ from: [a], strict: [bob] });
+    await expect(changed(lists, { from: [a, b] }, narrow)).rejects.toThrow("from[1].x: ");
   });
 
   test("drops only empty items if the function returns its argument", async () => {
@@ -282,10 +283,12 @@ describe.each([
     expect(await changed(lists, stored("a"), edit)).toEqual(stored("c"));
   });
 
-  test("keeps the unknown fields of items that are copied, reordered and renumbered", async () => {
+  test("keeps the unknown fields of items that are reordered and renumbered, unless they are copies", async () => {
     const ranking = z.array(z.object({ name: z.string(), rank: z.number() }));
     const stored = (...names: string[]) => names.map((name, rank) => ({ name, rank, x: name }));
-    const reorder: Change = ([a, b]) => [b, a].map((item, rank) => ({ ...item, rank }));
+    const copy: Change = ([a, b]) => [b, a].map((item, rank) => ({ ...item, rank }));
+    await expect(changed(ranking, stored("a", "b"), copy)).rejects.toThrow("made in place");
+    const reorder: Change = ([a, b]) => [b, a].map((item, rank) => Object.assign(item, { rank }));
     expect(await changed(ranking, stored("a", "b"), reorder)).toEqual(stored("b", "a"));
   });
 

@@ -105,12 +105,6 @@ const CODES_WITH_REASON = new Set<BitcaskErrorCode>([
 ]);
 const ADVICE = "Close the store and repair it to recover all intact records";
 
-/** An entry that `take` has taken, as it was stored. */
-export interface TakenBytes {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-}
-
 /** The arguments of the constructor of {@link BitcaskError}. */
 export interface BitcaskErrorInit {
   readonly code: BitcaskErrorCode;
@@ -120,7 +114,6 @@ export interface BitcaskErrorInit {
   readonly offset?: number | undefined;
   readonly key?: Uint8Array | undefined;
   readonly keyId?: number | undefined;
-  readonly taken?: readonly TakenBytes[] | undefined;
   readonly result?: TxnResult<Uint8Array, Uint8Array> | undefined;
   readonly cause?: unknown;
 }
@@ -138,8 +131,6 @@ export class BitcaskError extends Error {
   readonly key: Uint8Array | undefined;
   /** Id of the encryption key concerned, where there is one. */
   readonly keyId: number | undefined;
-  /** All entries of a `take` that happened although one of them does not decode. */
-  declare readonly taken?: readonly TakenBytes[];
   /** After a `txn` that was carried out but read something undecodable: its result, as bytes. */
   declare readonly result?: TxnResult<Uint8Array, Uint8Array>;
   /** Set for the three transaction errors that `ClientError` reports with the same `reason`. */
@@ -154,7 +145,6 @@ export class BitcaskError extends Error {
     this.key = init.key;
     this.keyId = init.keyId;
     if (CODES_WITH_REASON.has(init.code)) this.reason = init.code.replace("BITCASK_", "");
-    if (init.taken !== undefined) this.taken = init.taken;
     if (init.result !== undefined) this.result = init.result;
   }
 }

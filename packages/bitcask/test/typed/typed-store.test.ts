@@ -96,14 +96,8 @@ test("a schema validates new writes, and values that an older program wrote", as
     ],
   });
   await expect(txn).rejects.toMatchObject(failed("applied"));
-  await expect(db.take({ prefix: "", limit: 2 })).rejects.toMatchObject({
-    ...failed("applied"),
-    taken: [
-      { key: bytes("a"), value: bytes("{}") },
-      { key: bytes("b"), value: bytes('{"name":"Ada"}') },
-    ],
-  });
-  expect(db.stats().keys).toBe(0);
+  await expect(db.take({ prefix: "a" })).rejects.toMatchObject(failed("not-applied"));
+  expect(db.stats().keys).toBe(2);
 });
 
 test("wrong options are refused before the directory is touched", async () => {

@@ -67,7 +67,6 @@ export interface ClientErrorInit {
   readonly endpoint?: string | undefined;
   readonly attempts?: number | undefined;
   readonly cause?: unknown;
-  readonly taken?: ClientError["taken"] | undefined;
   readonly key?: Uint8Array | undefined;
   readonly result?: ClientError["result"] | undefined;
   readonly applied?: true | undefined;
@@ -99,8 +98,6 @@ export class ClientError extends Error {
   readonly endpoint: string | undefined;
   /** How often the call was tried; 0 if it was never sent. */
   readonly attempts: number;
-  /** After a `take` that failed with `CLIENT_DECODE_FAILED`: all that it took, as bytes. */
-  declare readonly taken?: readonly { readonly key: Uint8Array; readonly value: Uint8Array }[];
   /**
    * With `CLIENT_DECODE_FAILED`: the entry's key. A scan can resume with `gt: error.key`. After a
    * transaction's conflicts: a key that changed.
@@ -119,7 +116,6 @@ export class ClientError extends Error {
     this.endpoint = init.endpoint;
     this.attempts = init.attempts ?? 0;
     if (init.applied === true) this.applied = true;
-    if (init.taken !== undefined) this.taken = init.taken;
     if (init.key !== undefined) this.key = init.key;
     if (init.result !== undefined) this.result = init.result;
   }
@@ -167,7 +163,7 @@ export function withOutcome(cause: ClientError, outcome: Outcome, message: strin
 export function afterCall(
   error: unknown,
   effect: string,
-  details: Pick<ClientErrorInit, "outcome" | "taken" | "result">,
+  details: Pick<ClientErrorInit, "outcome" | "result">,
 ): unknown {
   if (!isClientError(error)) return error;
   const { code, message, key, cause } = error;

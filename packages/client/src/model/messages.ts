@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import {
+  bytesValues,
   type Condition,
   type ConditionContext,
   casCondition,
@@ -150,6 +151,11 @@ export class MessageCodec<V, K extends Key> {
       const decoded = found ? decode({ key, value }) : undefined;
       return decoded === SKIPPED ? undefined : decoded;
     };
+  }
+
+  /** Whether keys and values are returned as bytes, so that every entry decodes. */
+  get isRaw(): boolean {
+    return this.#keys === "bytes" && this.values.decode === bytesValues.decode;
   }
 
   entry({ key, value, revision, ttlMs, versions }: KeyValue): Entry<V, K> {

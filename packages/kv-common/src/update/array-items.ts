@@ -5,11 +5,8 @@
  * it has one, or else its string fields.
  */
 import { isRecord } from "@titan/platform";
-import { warnOnce } from "@titan/platform/portable-checks";
 
 const ID_FIELDS = ["id", "_id", "uuid"];
-const AMBIGUOUS_ITEM =
-  "update() got a copy of an array item that resembles two stored items, and gave it the unknown fields of the one with the same strings; change items in place, or give them an id";
 
 export interface ItemMatch {
   /** For each new item, the index of the old item that it comes from, if any. */
@@ -67,10 +64,9 @@ export function matchItems(
     const mayBeReplacement = storedAt !== undefined && losesLabel(before[owner], item, oldLabels);
     if (origins[at] === undefined && isChange && !mayBeReplacement) {
       // Two items that swap a string look exactly like two that are reordered and renumbered.
-      // The result is right for the latter.
+      // So such an item stays unmatched.
       const hasRival = owner !== at && changed.has(at) && isAlike(before[at], item);
-      if (storedAt && hasRival && idFieldOf(item) === undefined)
-        warnOnce(AMBIGUOUS_ITEM, "TitanValueWarning");
+      if (storedAt && hasRival && idFieldOf(item) === undefined) continue;
       origins[at] = owner;
       unmatched.delete(owner);
     }

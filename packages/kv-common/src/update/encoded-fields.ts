@@ -1,41 +1,31 @@
 /**
- * Warns when an `update` loses unknown fields of an object that a zod codec stores as JSON text.
- * The merge cannot put such fields back into a string.
+ * Protects the unknown fields of an object that a zod codec stores as JSON text. The merge cannot put
+ * such fields back into a string, so an `update` keeps the text or fails.
  */
-import { warnOnce } from "@titan/platform/portable-checks";
 import { formatPath, type JsonPath } from "../values/json-path.js";
 import { attempt } from "../values/value-parts.js";
 import { type Effect, mergeJson } from "./json-merge.js";
 
-const PROBLEM =
-  "update() drops this stored field, which its codec does not know; use a schema that keeps unknown fields";
-
-/** Warns if `merged` replaces a JSON text of `stored` that has fields which its codec strips. */
-export function warnOfDroppedFields(stored: unknown, seen: unknown, merged: unknown): void {
-  for (const { kind, path, value } of effectsOf(stored, seen, [])) {
-    if (kind !== "replaced" || typeof value !== "string") continue;
-    const [shown, next] = [valueAt(seen, path), valueAt(merged, path)];
-    if (typeof shown !== "string" || typeof next !== "string" || next === value) continue;
-    const inner = attempt(() => effectsOf(JSON.parse(value), JSON.parse(shown), path));
-    const lost = inner?.find((effect) => effect.kind === "stripped");
-    // The text is not lost if it still occurs elsewhere in the result, as when its array item has
-    // moved.
-    if (lost === undefined || JSON.stringify(merged).includes(JSON.stringify(value))) continue;
-    warnOnce(`${formatPath(lost.path)}: ${PROBLEM}`, "TitanValueWarning", PROBLEM);
-    return;
-  }
-}
-
-function effectsOf(stored: unknown, seen: unknown, path: JsonPath): Effect[] {
-  const effects: Effect[] = [];
+/** The path of a field in the stored JSON text of `effect` that its codec strips, if there is one. */
+export function hiddenEncodedField({ path, value, seen }: Effect): JsonPath | undefined {
+  if (typeof value !== "string" || typeof seen !== "string") return undefined;
+  const texts = attempt((): unknown[] => [JSON.parse(value), JSON.parse(seen)]);
+  if (texts === undefined) return undefined;
+  const [stored, shown] = texts;
+  let hidden: JsonPath | undefined;
   const undoes = (effect: Effect): boolean => {
-    effects.push(effect);
+    if (effect.kind === "stripped") hidden ??= effect.path;
     return false;
   };
-  mergeJson([stored, seen, seen], path, { undoes, identities: undefined, movable: undefined });
-  return effects;
+  mergeJson([stored, shown, shown], path, { undoes, identities: undefined, movable: undefined });
+  return hidden;
 }
 
-function valueAt(whole: unknown, path: JsonPath): unknown {
-  return path.reduce((part: unknown, step) => Object(part)[step], whole);
+/** @throws TypeError if overwriting the stored value of `effect` would lose such a field */
+export function checkEncodedFields(effect: Effect): void {
+  const hidden = hiddenEncodedField(effect);
+  if (hidden === undefined) return;
+  throw new TypeError(
+    `${formatPath(hidden)}: update() would drop this stored field, which its codec does not know; use a schema that keeps unknown fields, or put() to replace the whole value`,
+  );
 }

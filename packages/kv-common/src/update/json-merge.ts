@@ -24,6 +24,8 @@ export interface Effect {
   readonly path: JsonPath;
   /** What is stored there or, for an added field, what was added. */
   readonly value: unknown;
+  /** What the schema has put in the place of a replaced value. */
+  readonly seen?: unknown;
   /**
    * The path of the enclosing array item, if `next` has no match for that item. Such an effect
    * cannot be undone.
@@ -51,6 +53,8 @@ interface Merging {
   readonly identities: ReadonlyMap<unknown, unknown> | undefined;
   /** The items of `seen` that keep their stored form if they move to another array. */
   readonly movable: ReadonlyMap<unknown, StoredItem> | undefined;
+  /** Called for each replaced value whose stored form the result does not keep. */
+  readonly onOverwritten?: ((effect: Effect) => void) | undefined;
 }
 
 /** The places at which two values differ, such as `.items[].sku`. */
@@ -69,9 +73,9 @@ export function mergeJson(versions: Versions<unknown>, path: JsonPath, merging: 
   if (isSameJson(stored, seen)) return mergeNew(next, merging);
   if (versions.every(isRecord)) return mergeFields(versions as Versions<never>, path, merging);
   if (versions.every(Array.isArray)) return mergeItems(versions as Versions<never>, path, merging);
-  const isKept =
-    isSameJson(seen, next) && merging.undoes({ kind: "replaced", path, value: stored });
-  if (isKept) return stored;
+  const effect: Effect = { kind: "replaced", path, value: stored, seen };
+  if (isSameJson(seen, next) && merging.undoes(effect)) return stored;
+  merging.onOverwritten?.(effect);
   return hasParts(next) ? mapParts(next, (part) => mergeNew(part, merging)) : next;
 }
 
@@ -180,8 +184,9 @@ function mergeItems(
     if (merging.movable?.has(seen[index])) continue;
     const successor = index < next.length && origins[index] === undefined ? next : seen;
     const report: Undoes = (effect) => undoes({ ...effect, lostItem: [...path, index] });
-    if (typeof seen[index] === "object")
-      mergeItem(index, successor[index], { ...merging, undoes: report, movable: undefined });
+    // An item that is no object has no hidden fields, unless it is JSON text.
+    const how = typeof seen[index] === "object" ? report : () => false;
+    mergeItem(index, successor[index], { ...merging, undoes: how, movable: undefined });
   }
   const items = next.map((item, at) => [mergeItem(origins[at], item, merging)]);
   const places = new Map(origins.map((index, at) => [sources[index ?? -1], at]));

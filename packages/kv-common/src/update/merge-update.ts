@@ -12,9 +12,11 @@
 import { isRecord } from "@titan/platform";
 import { warnOnce } from "@titan/platform/portable-checks";
 import { formatPath, type JsonPath } from "../values/json-path.js";
+import { featuresOf } from "../values/libraries/structure.js";
 import { hasFallbackAt, usesFallbackAt } from "../values/schema-fields.js";
 import type { StandardSchema } from "../values/standard-schema.js";
 import { attempt, isSameJson } from "../values/value-parts.js";
+import { checkEncodedFields, hiddenEncodedField } from "./encoded-fields.js";
 import { type ItemTrace, traceItems } from "./item-identity.js";
 import { differences, type Effect, mergeJson, movableItems } from "./json-merge.js";
 import { Prober } from "./schema-probes.js";
@@ -39,7 +41,7 @@ export interface Update {
   /** For a record of a collection: the paths of its indexed fields, such as `items[].sku`. */
   readonly indexed?: readonly string[];
   readonly trace?: ItemTrace | undefined;
-  /** The schema behind `read`. It serves only to warn of fallbacks. */
+  /** The schema behind `read`. It tells where there are fallbacks and codecs. */
   readonly schema?: StandardSchema | undefined;
 }
 
@@ -54,20 +56,22 @@ type Group = [Effect, ...Effect[]];
  * @throws TypeError if that would lose stored data that the function did not see
  */
 export function mergeUpdate(update: Update): unknown {
-  const { stored, next, read, shown, indexed, trace } = update;
+  const { stored, next, read, shown, indexed, trace, schema } = update;
   const seen: unknown = shown ? JSON.parse(shown) : read(stored);
   if (isSameJson(stored, seen)) return next;
   const identities = trace && traceItems(trace, seen, next);
   const movable = identities && movableItems(stored, seen, identities);
-  const merge = (undoes: (effect: Effect) => boolean): unknown =>
-    mergeJson([stored, seen, next], [], { undoes, identities, movable });
+  const merge = (undoes: (effect: Effect) => boolean, onOverwritten?: (effect: Effect) => void) =>
+    mergeJson([stored, seen, next], [], { undoes, identities, movable, onOverwritten });
+  // A collection protects the JSON texts of its codecs itself.
+  const hasTexts = indexed === undefined && schema !== undefined && featuresOf(schema).hasCodec;
   const groups = new Map<string, Group>();
   // This first pass undoes nothing. It only collects the effects.
   merge((effect) => {
     addTo(groups, effect);
     return false;
   });
-  if (groups.size === 0) return next;
+  if (groups.size === 0 && !hasTexts) return next;
   const prober = new Prober(stored, read);
   const expected = read(next);
   const replaced = [...groups.values()].filter(([{ kind }]) => kind === "replaced");
@@ -107,6 +111,7 @@ export function mergeUpdate(update: Update): unknown {
     // An added field is a default, which is stored. The exception is an unindexed field that is
     // part of a fallback for the object around it.
     if (kind === "added") return !isIndexed && prober.ignoresAny(group.map(parentOf) as Group);
+    if (hasTexts && group.some(hiddenEncodedField)) return true;
     // A replaced value keeps its stored form. A transform's output is stored instead if nothing
     // else has changed, if the field is indexed, or if its item has moved to a place that may be
     // indexed. A fallback is never stored.
@@ -119,6 +124,7 @@ export function mergeUpdate(update: Update): unknown {
     if (undone.has(name) || kind === "added" || (isUnchanged && kind !== "stripped")) continue;
     checkDroppable(group, prober, indexed !== undefined);
   }
+  if (hasTexts) merge((effect) => undone.has(nameOf(effect)), checkEncodedFields);
   return merged;
 }
 
@@ -187,8 +193,7 @@ function isWithin(place: string, path: JsonPath): boolean {
 /**
  * Checks a group of effects that was not undone. A stored value may be dropped if it affects what
  * is read, since the schema's output then carries its information.
- * @throws TypeError if a value that the schema ignores would be lost. In an item that has moved to
- *   another array, that only causes a warning.
+ * @throws TypeError if a value that the schema ignores would be lost
  */
 function checkDroppable(group: Group, prober: Prober, isCollection: boolean): void {
   const [{ kind, path, value, lostItem, hasMoved }] = group;
@@ -200,14 +205,9 @@ function checkDroppable(group: Group, prober: Prober, isCollection: boolean): vo
   if (isCollection && isPlain) return;
   const lost = [group, ...parts.values()].find((one) => prober.ignores(one));
   if (lost === undefined) return;
-  if (hasMoved) {
-    const problem =
-      "update() drops this stored value, which does not fit the array that its item has moved to";
-    warnOnce(`${formatPath(lost[0].path)}: ${problem}`, "TitanValueWarning", problem);
-    return;
-  }
   let reason =
     lost === group ? "they do not fit the new value" : "it renames the field that holds them";
+  if (hasMoved) reason = "they do not fit the array that their item has moved to";
   if (lostItem)
     reason =
       "the array item has no id, so a change cannot be told from a replacement unless it is made in place";

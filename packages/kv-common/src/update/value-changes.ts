@@ -6,14 +6,11 @@
  */
 
 import { reasonOf } from "@titan/platform";
-import { warnOnce } from "@titan/platform/portable-checks";
 import { toLatin1 } from "../keys/key-span.js";
 import { formatPath, type JsonPath } from "../values/json-path.js";
 import { decodeJson, encodeJson } from "../values/json-values.js";
-import { featuresOf } from "../values/libraries/structure.js";
 import { attempt } from "../values/value-parts.js";
 import type { ResolvedCodec } from "../values/values.js";
-import { warnOfDroppedFields } from "./encoded-fields.js";
 import { type ItemPlaces, placesIn } from "./item-identity.js";
 import { mergeUpdate } from "./merge-update.js";
 
@@ -21,7 +18,7 @@ const LONG_INTEGER = /(?:^|[:,[\s])-?\d{16}/;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 const DECIMAL = /^-?(?:0|[1-9][0-9]*)$/;
 const MAX_COUNTER_BYTES = String(Number.MIN_SAFE_INTEGER).length;
-/** A codec that reads one of these as a number is taken to be meant for counters. */
+/** A schema that refuses all of these for the same reason is taken to read no numbers. */
 const SAMPLE_COUNTERS = [0, 1, -1, 10, 50, 100, 1000, 1_000_000];
 const rejectsNumbers = new WeakMap<object, boolean>();
 
@@ -73,10 +70,7 @@ export function completeUpdate(
     const trace = shown?.places && { places: shown.places, result, output: codec.decode(next) };
     const versions = { stored: decodeJson(old), shown: text, next: decodeJson(next) };
     const { schema } = codec;
-    const merged = mergeUpdate({ ...versions, read, returned, trace, schema });
-    if (schema !== undefined && featuresOf(schema).hasCodec)
-      warnOfDroppedFields(versions.stored, decodeJson(seen), merged);
-    complete = encodeJson(merged);
+    complete = encodeJson(mergeUpdate({ ...versions, read, returned, trace, schema }));
   }
   checkIntegers(toLatin1(old), complete);
   return complete;
@@ -100,34 +94,20 @@ export function counterSum(
   throw refusal(`adding ${delta} would take the counter beyond ±(2^53 - 1)`);
 }
 
-/**
- * Checks that the view's codec can read the new value of a counter. A codec that reads no numbers
- * at all only causes a warning, since a view of records may keep counters under other keys.
- * @throws TypeError if a view that reads counters would not read `sum` back
- */
-export function checkCounter(
-  codec: ResolvedCodec<unknown>,
-  old: Uint8Array | undefined,
-  sum: number,
-): void {
+/** @throws TypeError if the view's codec would not read `sum` back as the new value of a counter */
+export function checkCounter(codec: ResolvedCodec<unknown>, sum: number): void {
   if (codec.kind === "bytes" || codec.kind === "json") return;
-  const read = (counter: number): unknown => codec.decode(Buffer.from(String(counter)));
   let problem: string;
   try {
-    const value = read(sum);
+    const value = codec.decode(Buffer.from(String(sum)));
     if (typeof value !== "number" || value === sum) return;
     problem = `it would read back as ${value}`;
   } catch (error) {
     problem = reasonOf(error);
   }
-  const message = `the counter ${sum} cannot be read as ${codec.name}: ${problem}`;
-  const samples = old === undefined ? SAMPLE_COUNTERS : [Number(toLatin1(old)), ...SAMPLE_COUNTERS];
-  if (samples.some((one) => typeof attempt(() => read(one)) === "number"))
-    throw new TypeError(message);
-  const advice = `${message}; use a view with values: "json"`;
-  if (samples.some((one) => attempt(() => codec.decode(codec.encode(one))) === one))
-    throw new TypeError(advice);
-  warnOnce(advice, "TitanValueWarning", `counters as ${codec.kind}`);
+  throw new TypeError(
+    `the counter ${sum} cannot be read as ${codec.name}: ${problem}; for a counter that these values do not describe, use a view with values: "json"`,
+  );
 }
 
 /**

@@ -5,13 +5,6 @@ import { escapeControls } from "@titan/platform";
 import { formatPath, type JsonPath } from "./json-path.js";
 import { checkJson } from "./json-syntax.js";
 
-/** What the prototypes of a class define. */
-interface ClassInfo {
-  readonly accessors: Set<string>;
-  hasMethods: boolean;
-  hasWarned: boolean;
-}
-
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const MAX_PLAIN_DEPTH = 32;
 const SHORT_ARRAY = 8;
@@ -30,7 +23,8 @@ const BUILT_INS: readonly ((value: object) => boolean)[] = [
   types.isArrayBufferView,
   types.isArgumentsObject,
 ];
-const classes = new WeakMap<object, ClassInfo>();
+/** Whether the class with a given prototype has methods or accessors. */
+const classes = new WeakMap<object, boolean>();
 const warnedTypes = new Set<string>();
 
 export function decodeJson(bytes: Uint8Array): unknown {
@@ -184,8 +178,8 @@ function arrayProblem(array: readonly unknown[]): string {
 
 /**
  * Describes an object that JSON would damage, or returns "" if it can be stored. An instance of a
- * class is stored as its own fields. Private state cannot be detected, so a class that could have
- * some gets a warning.
+ * class is stored as its own fields, unless the class has methods or accessors. Those would be lost,
+ * along with any private state that they use.
  */
 function objectProblem(value: object): string {
   const prototype = Object.getPrototypeOf(value) as object | null;
@@ -194,42 +188,28 @@ function objectProblem(value: object): string {
   const isTagged = Object.prototype.toString.call(value) !== "[object Object]";
   if (isTagged && (Object.keys(value).length === 0 || BUILT_INS.some((is) => is(value))))
     return name;
-  const info = classes.get(prototype) ?? inspectClass(prototype);
-  const problem = fieldsProblem(value, info);
-  if (problem !== "") return `${name}, which has ${problem}; give it a toJSON method`;
-  if (info.hasMethods && !info.hasWarned) {
-    info.hasWarned = true;
-    const message =
-      `${name} is stored as JSON and reads back as a plain object, without its methods, ` +
-      "accessors and private fields; give it a toJSON method to confirm";
-    process.emitWarning(escapeControls(message), "TitanValueWarning");
-  }
+  const problem = hasMethods(prototype) ? "methods or accessors" : inheritedField(value);
+  if (problem === "") return "";
+  return `${name}, which has ${problem}; give it a toJSON method, or store a plain copy`;
+}
+
+function inheritedField(instance: object): string {
+  for (const field in instance)
+    if (!Object.hasOwn(instance, field)) return `the inherited field "${field}"`;
   return "";
 }
 
-function fieldsProblem(instance: object, { hasMethods, accessors }: ClassInfo): string {
-  if (accessors.size > 0 && Reflect.ownKeys(instance).length > Object.keys(instance).length) {
-    return "accessors and non-enumerable fields";
-  }
-  for (const field in instance) {
-    if (Object.hasOwn(instance, field) || accessors.has(field)) continue;
-    if (typeof Reflect.get(instance, field) !== "function") return `the inherited field "${field}"`;
-  }
-  return hasMethods && Object.keys(instance).length === 0 ? "no public fields" : "";
-}
-
-function inspectClass(prototype: object): ClassInfo {
-  const info: ClassInfo = { accessors: new Set(), hasMethods: false, hasWarned: false };
+function hasMethods(prototype: object): boolean {
+  const known = classes.get(prototype);
+  if (known !== undefined) return known;
+  let found = false;
   // The last prototype of the chain is the `Object.prototype` of some realm.
   for (let at = prototype; Object.getPrototypeOf(at) !== null; at = Object.getPrototypeOf(at)) {
-    for (const [field, member] of Object.entries(Object.getOwnPropertyDescriptors(at))) {
-      if ("get" in member) info.accessors.add(field);
-      const isMethod = typeof member.value === "function" && field !== "constructor";
-      info.hasMethods ||= isMethod || "get" in member;
-    }
+    for (const [field, member] of Object.entries(Object.getOwnPropertyDescriptors(at)))
+      found ||= "get" in member || (typeof member.value === "function" && field !== "constructor");
   }
-  classes.set(prototype, info);
-  return info;
+  classes.set(prototype, found);
+  return found;
 }
 
 /**

@@ -10,16 +10,12 @@
  * returns in place of an invalid value, as zod's `catch` does.
  */
 
-import { warnOnce } from "@titan/platform/portable-checks";
 import { featuresOf, unwrapped } from "./libraries/structure.js";
 import { mapFields, outputOf } from "./schema-fields.js";
 import { SchemaInputs } from "./schema-inputs.js";
 import { conform, type StandardSchema } from "./standard-schema.js";
 import { isPlainData, isSameJson } from "./value-parts.js";
-import { checkUnambiguous, isAmbiguous, readsBack, storedForm } from "./zod-codecs.js";
-
-const TAKEN_AS_INPUT =
-  "the codec's input and output cannot be told apart, so the update has decoded this value as an input; give them different types";
+import { checkUnambiguous, readsBack, storedForm } from "./zod-codecs.js";
 
 /** How the caller writes JSON. The first two methods throw for a value that JSON would damage. */
 export interface JsonWriter<Json> {
@@ -68,18 +64,13 @@ export class SchemaEncoder<Json extends { readonly text: string }> {
 
   /**
    * Refuses an ambiguous field, whose value means one thing as its codec's input and another as its
-   * output. If the codec leaves its own result unchanged, the value is treated as an input instead.
-   * @param isUpdate whether to warn in that case, since an update's callback usually returns
-   *   outputs
+   * output. If the codec leaves its own result unchanged, a `put` takes the value as an input.
+   * @param isUpdate whether the value may come from a read, so that it would be decoded twice
    */
   checkCodecs(value: unknown, isUpdate: boolean): void {
     this.#mapCodecs(value, (field, part, name) => {
-      if (isPlainData(part) && !readsBack(field, outputOf(unwrapped(field), part))) {
+      if (isUpdate || (isPlainData(part) && !readsBack(field, outputOf(unwrapped(field), part))))
         checkUnambiguous(field, part, name);
-      } else if (isUpdate && isAmbiguous(field, part)) {
-        const topic = `codec of ${name.replace(/\.\d+/g, "")}`;
-        warnOnce(`${name}: ${TAKEN_AS_INPUT}`, "TitanValueWarning", topic);
-      }
       return part;
     });
   }

@@ -22,8 +22,8 @@ import { isSame } from "./zod-codecs.js";
 type Json = { readonly text: string };
 
 /**
- * Whether `value` contains a class instance without `toJSON`. The JSON writer warns of such an
- * instance or refuses it.
+ * Whether `value` contains a class instance without `toJSON`. The JSON writer may refuse such an
+ * instance.
  */
 function hasInstance(value: unknown): boolean {
   if (typeof value !== "object" || value === null || "toJSON" in value) return false;

@@ -35,48 +35,62 @@ export function skippingErrors<Raw extends RawEntry, Row>(
 }
 
 interface TakeSteps<Raw, Row> {
-  /** Takes one batch of entries. Only the first batch may wait for entries to arrive. */
-  take(isFirst: boolean): Promise<readonly Raw[]>;
+  /**
+   * Takes one batch of entries. It removes only those for which `decodes` is true, and holds the
+   * others. Only the first batch may wait for entries to arrive.
+   */
+  take(isFirst: boolean, decodes: (entry: Raw) => boolean): Promise<readonly Raw[]>;
   decode(entry: Raw): Row;
-  /** The error for a batch that was taken but cannot be returned. */
-  failure(error: unknown, taken: readonly RawEntry[]): unknown;
 }
 
+type Decoded<Row> = { readonly row: Row } | { readonly error: unknown };
+
 /**
- * Takes batches until one has an entry that decodes, and returns those entries. Without `onError`,
- * it fails if no entry decodes. It also fails if an undecodable entry was removed instead of held,
- * since only the error can still deliver that entry.
+ * Takes batches until one has an entry that decodes, and returns those entries. The others stay
+ * stored. They are held, so later batches and calls get past them. Without `onError`, it fails if no
+ * entry decodes.
  */
 export async function takeDecodable<Raw extends RawEntry, Row>(
-  options: { readonly holdMs?: number | undefined; readonly onError?: OnError | undefined },
+  onError: OnError | undefined,
   steps: TakeSteps<Raw, Row>,
 ): Promise<Row[]> {
-  const { holdMs, onError } = options;
-  let first: { readonly error: unknown; readonly batch: readonly Raw[] } | undefined;
-  let batch: readonly Raw[] = [];
-  const remember = (error: unknown): void => {
-    first ??= { error, batch };
+  // Each entry is decoded once, so that what was removed is what is returned.
+  const results = new Map<Raw, Decoded<Row>>();
+  const resultOf = (entry: Raw): Decoded<Row> => {
+    const result = results.get(entry) ?? tryDecoding(steps, entry);
+    results.set(entry, result);
+    return result;
   };
-  const decode = skippingErrors((entry: Raw) => steps.decode(entry), onError ?? remember);
-  const hasRemovedBad = (): boolean => first !== undefined && holdMs === undefined;
+  const decodes = (entry: Raw): boolean => "row" in resultOf(entry);
+  const rowOf = (entry: Raw): Row => {
+    const result = resultOf(entry);
+    if ("row" in result) return result.row;
+    throw result.error;
+  };
+  let first: { readonly error: unknown } | undefined;
+  const decode = skippingErrors(rowOf, onError ?? ((error: unknown) => (first ??= { error })));
   let rows: Row[] = [];
-  for (let round = 0; round < MAX_TAKE_ROUNDS && rows.length === 0 && !hasRemovedBad(); round++) {
-    // The first round has already taken entries, so a later round must not fail the call with the
-    // outcome "not-applied".
-    batch = await (round === 0 ? steps.take(true) : steps.take(false).catch(emptyIfNotApplied));
+  for (let round = 0; round < MAX_TAKE_ROUNDS && rows.length === 0; round++) {
+    const taking = steps.take(round === 0, decodes);
+    // The failure of a later round must not hide the undecodable entries of the first.
+    const batch = await (round === 0 ? taking : taking.catch(emptyIfNotApplied));
     if (batch.length === 0) break;
     rows = batch.map(decode).filter((row): row is Row => row !== SKIPPED);
+    results.clear();
   }
   if (first === undefined) return rows;
-  if (rows.length === 0 || hasRemovedBad()) {
-    throw steps.failure(
-      first.error,
-      first.batch.map(({ key, value }) => ({ key, value })),
-    );
-  }
+  if (rows.length === 0) throw first.error;
   const message = `take() skipped an entry, which stays stored: ${escapeControls(reasonOf(first.error))}`;
   process.emitWarning(`${message}; handle such entries with onError`, "TitanValueWarning");
   return rows;
+}
+
+function tryDecoding<Raw, Row>(steps: TakeSteps<Raw, Row>, entry: Raw): Decoded<Row> {
+  try {
+    return { row: steps.decode(entry) };
+  } catch (error) {
+    return { error };
+  }
 }
 
 function emptyIfNotApplied(error: unknown): [] {

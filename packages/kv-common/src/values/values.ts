@@ -4,7 +4,6 @@
  */
 import { isDeepStrictEqual, TextDecoder } from "node:util";
 import { isBytes, reasonOf } from "@titan/platform";
-import { warnOnce } from "@titan/platform/portable-checks";
 import { formatPath, type JsonPath } from "./json-path.js";
 import { decodeJson, encodeJson, stringifyJson } from "./json-values.js";
 import { decodeWithSchema, encodingWithSchema } from "./schema-values.js";
@@ -199,21 +198,12 @@ function serialized(serializer: ValueSerializer): ResolvedCodec<unknown> {
     if (value === undefined) throw new TypeError("parse() returned undefined");
     return value;
   };
-  // Whether the serializer can read its own text at all. One that encrypts with a public key
-  // cannot, and must still be able to write.
-  let canRead: boolean | undefined;
   const readBack = (text: string): unknown => {
     try {
-      const read = decodeText(text);
-      canRead = true;
-      return read;
+      return decodeText(text);
     } catch (cause) {
-      canRead ??= attempt(() => decodeText(serializer.stringify({}))) !== undefined;
-      const problem = `would not read back: ${reasonOf(cause)}`;
-      if (canRead) throw new TypeError(`it ${problem}; ${SERIALIZER_ADVICE}`, { cause });
-      const message = `a serialized value ${problem}; ignore this if the serializer is meant only to write`;
-      warnOnce(message, "TitanValueWarning", "write-only serializer");
-      return undefined;
+      const advice = `${SERIALIZER_ADVICE}; if it is meant only to write, make it a codec`;
+      throw new TypeError(`it would not read back: ${reasonOf(cause)}; ${advice}`, { cause });
     }
   };
   return {
@@ -232,7 +222,8 @@ function serialized(serializer: ValueSerializer): ResolvedCodec<unknown> {
       const read = readBack(text);
       // This check runs getters that the serializer may have skipped. Their errors must not fail
       // the write.
-      attempt(() => warnIfEmptied(value, read, [], new Set()));
+      const loss = attempt(() => findEmptied(value, read, [], new Set()));
+      if (loss !== undefined) throw new TypeError(`${loss}; ${SERIALIZER_ADVICE}`);
       return utf8ToBytes(text);
     },
     decode: (bytes) => decodeText(decoder.decode(bytes)),
@@ -241,32 +232,33 @@ function serialized(serializer: ValueSerializer): ResolvedCodec<unknown> {
 }
 
 /**
- * Warns if a part of `given` was read back as `{}`. superjson does that to built-in objects that it
- * does not know, such as an `ArrayBuffer`.
+ * Describes the first part of `given` that was read back as `{}`, if any. superjson does that to
+ * built-in objects that it does not know, such as an `ArrayBuffer`.
  */
-function warnIfEmptied(given: unknown, read: unknown, path: JsonPath, visited: Set<unknown>): void {
-  if (typeof given !== "object" || given === null || visited.has(read)) return;
+function findEmptied(
+  given: unknown,
+  read: unknown,
+  path: JsonPath,
+  visited: Set<unknown>,
+): string | undefined {
+  if (typeof given !== "object" || given === null || visited.has(read)) return undefined;
   visited.add(read);
   const isCollection = (one: unknown): one is Iterable<unknown> =>
     one instanceof Map || one instanceof Set;
   if (isCollection(given) && isCollection(read))
-    warnIfEmptied([...given], [...read], path, visited);
-  if (!hasParts(read) || "toJSON" in given) return;
-  if (hasParts(given)) {
-    for (const [name, part] of Object.entries(given)) {
-      if (typeof part !== "object") continue;
-      warnIfEmptied(
-        part,
-        read[name],
-        [...path, Array.isArray(given) ? Number(name) : name],
-        visited,
-      );
-    }
-  } else if (isDeepStrictEqual(read, {}) && Reflect.get(given, "size") !== 0) {
-    const problem = `the serializer reads this ${kindOf(given)} back as {}`;
-    const message = `${formatPath(path) || "the value"}: ${problem}; ${SERIALIZER_ADVICE}`;
-    warnOnce(message, "TitanValueWarning", problem);
+    return findEmptied([...given], [...read], path, visited);
+  if (!hasParts(read) || "toJSON" in given) return undefined;
+  if (!hasParts(given)) {
+    if (!isDeepStrictEqual(read, {}) || Reflect.get(given, "size") === 0) return undefined;
+    return `${formatPath(path) || "the value"}: the serializer reads this ${kindOf(given)} back as {}`;
   }
+  for (const [name, part] of Object.entries(given)) {
+    if (typeof part !== "object") continue;
+    const step = Array.isArray(given) ? Number(name) : name;
+    const loss = findEmptied(part, read[name], [...path, step], visited);
+    if (loss !== undefined) return loss;
+  }
+  return undefined;
 }
 
 /**

@@ -25,7 +25,7 @@ export function storedForm(field: StandardSchema, output: unknown, name: string)
 }
 
 /** Whether `value` is an output of the field's codec, and also the input for another output. */
-export function isAmbiguous(field: StandardSchema, value: unknown): boolean {
+function isAmbiguous(field: StandardSchema, value: unknown): boolean {
   if (!featuresOf(field).hasCodec || !isPlainData(value)) return false;
   const asInput = outputOf(unwrapped(field), value);
   if (asInput === undefined || isSame(asInput, value)) return false;

@@ -19,6 +19,7 @@ import type {
   TakeOptions,
   UpdateOptions,
 } from "./requests.js";
+import type { Decodes } from "./takes.js";
 import type { ByteResult, ByteTxn } from "./transaction.js";
 
 /**
@@ -64,5 +65,6 @@ export interface ByteBackend {
   /** Without `ttlMs`, it removes the expiry. */
   setExpiry(key: Uint8Array, ttlMs: number | undefined, options?: WriteOptions): Promise<boolean>;
   deleteRange(range: BoundedRange, options: DeleteRangeOptions): Promise<number>;
-  take(range: BoundedRange, options: TakeOptions): Promise<ByteEntry[]>;
+  /** An entry for which `decodes` is false is returned too, but is held instead of removed. */
+  take(range: BoundedRange, options: TakeOptions, decodes?: Decodes): Promise<ByteEntry[]>;
 }

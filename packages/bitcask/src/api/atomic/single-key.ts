@@ -43,7 +43,7 @@ export function addToCounter(
   maxValueBytes: number,
 ): { sum: number; value: Uint8Array } {
   const sum = counterSum(stored, delta, (message) => notApplied("BITCASK_NOT_A_COUNTER", message));
-  checkCounter(codec, stored, sum);
+  checkCounter(codec, sum);
   return { sum, value: valueBytes(String(sum), maxValueBytes) };
 }
 

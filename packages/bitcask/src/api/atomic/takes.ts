@@ -1,12 +1,13 @@
 /**
  * Implements `take`, which atomically gives the first entries of a range to one caller. It either
  * deletes them or, with `holdMs`, *holds* them: they stay stored, but other takes skip them for that
- * time.
+ * time. An entry that the caller cannot decode is always held.
  */
 
-import { checkPositive, TAKE_OPTIONS } from "@titan/kv-common";
+import { checkPositive, TAKE_OPTIONS, takeHoldMs } from "@titan/kv-common";
 import type { OptionNames } from "@titan/platform";
 import { checkCall } from "../../engine/call-arguments.js";
+import type { QueuedRecord } from "../../engine/write/write-backlog.js";
 import { RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
 import { notApplied } from "../../model/errors.js";
 import { Holds } from "./holds.js";
@@ -25,6 +26,9 @@ import { WaitingTakes } from "./waiting-takes.js";
 
 const OPTIONS: OptionNames<TakeOptions> = { ...TAKE_OPTIONS, sync: true };
 const MAX_LIMIT = 1000;
+
+/** Whether the caller can decode an entry. */
+export type Decodes = (entry: ByteEntry) => boolean;
 
 /** @throws TypeError, RangeError */
 export function checkTake(options: TakeOptions): BoundedRange {
@@ -52,9 +56,9 @@ export class Takes {
     this.waiting = new WaitingTakes(state, this.#holds);
   }
 
-  take(range: BoundedRange, options: TakeOptions): Promise<ByteEntry[]> {
+  take(range: BoundedRange, options: TakeOptions, decodes?: Decodes): Promise<ByteEntry[]> {
     const { limit = 1, holdMs, waitMs = 0, signal } = options;
-    const decide = (): Decision<ByteEntry[]> => this.#decide(range, limit, holdMs);
+    const decide = (): Decision<ByteEntry[]> => this.#decide(range, limit, holdMs, decodes);
     const extent = { rows: limit, bytes: this.#state.store.options.maxBatchBytes };
     const needs = () => ({ scope: range, reads: warmRange(this.#state, range, extent) });
     const attempt = () => changeWithin(this.#state, 0, options, decide, needs());
@@ -78,23 +82,29 @@ export class Takes {
     await this.waiting.run(range, Number.POSITIVE_INFINITY, signal, attempt);
   }
 
-  #decide(range: BoundedRange, limit: number, holdMs?: number): Decision<ByteEntry[]> {
+  #decide(
+    range: BoundedRange,
+    limit: number,
+    holdMs?: number,
+    decodes?: Decodes,
+  ): Decision<ByteEntry[]> {
     const { maxBatchBytes } = this.#state.store.options;
-    const versions: Version[] = [];
+    const held: Version[] = [];
+    const records: QueuedRecord[] = [];
     const entries: ByteEntry[] = [];
     let bytes = 0;
     for (const version of freeVersions(this.#state, range, this.#holds)) {
       const entry = this.#state.entryOf(version);
       bytes += RECORD_HEADER_BYTES + entry.key.length + entry.value.length;
       if (bytes > maxBatchBytes && entries.length > 0) break;
-      versions.push(version);
+      if (holdMs !== undefined || decodes?.(entry) === false) held.push(version);
+      else records.push(deletionOf(version.key));
       entries.push(entry);
       if (entries.length === limit) break;
     }
-    if (holdMs === undefined) {
-      return { records: versions.map(({ key }) => deletionOf(key)), result: entries };
-    }
-    this.#holds.checkRoom(versions.length);
-    return { records: [], result: entries, onQueued: () => this.#holds.add(versions, holdMs) };
+    if (held.length === 0) return { records, result: entries };
+    this.#holds.checkRoom(held.length);
+    const onQueued = (): void => this.#holds.add(held, holdMs ?? takeHoldMs());
+    return { records, result: entries, onQueued };
   }
 }

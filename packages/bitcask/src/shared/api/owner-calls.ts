@@ -71,8 +71,8 @@ export function ownerBackend(handle: Handle): ByteBackend {
         return incrementChecked(handle, codec, copyOf(key), delta, options);
       const { ttlMs, initialTtlMs } = options;
       const request = { ttlMs, initialTtlMs, sync: handle.syncOf(options) };
-      // If the schema rejects every number, this check only emits a warning.
-      checkCounter(codec, undefined, delta);
+      // If the schema rejects every number, this check refuses the call.
+      checkCounter(codec, delta);
       return handle.call("increment", [key, delta, request], options);
     },
     setExpiry: (key, ttlMs, options) =>
@@ -81,7 +81,7 @@ export function ownerBackend(handle: Handle): ByteBackend {
       const request = { ...boundsOf(options), sync: handle.syncOf(options) };
       return handle.call("deleteRange", [request, options.allowOvertaking === true], options);
     },
-    take: (range, options) => take(handle, range, options),
+    take: (range, options, decodes) => take(handle, range, options, decodes),
   };
 }
 

@@ -50,9 +50,9 @@ import type {
   DeleteRangeOptions,
   RangeOptions,
   ScanOptions,
-  TakeOptions,
 } from "../operations/range-calls.js";
 import type { Snapshot } from "../operations/snapshot-api.js";
+import type { TakeOptions } from "../operations/take.js";
 import type { QuorumKeyspace, QuorumKeyspaceOptions } from "../quorum/api.js";
 import type { Mirror, MirrorOptions } from "../watch/mirror.js";
 import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "../watch/watch.js";
@@ -212,11 +212,10 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   /**
    * Removes the first keys of a range and gives them to this caller only. If the caller crashes,
    * the entries that it took are lost, unless it passes `holdMs` and deletes each key after
-   * processing it. With `holdMs`, entries that do not decode stay held and are skipped with a
-   * process warning.
+   * processing it. Entries that do not decode stay stored, and go to `onError` or cause a process
+   * warning.
    * @returns no entries when there is nothing to take
-   * @throws ClientError `CLIENT_DECODE_FAILED`, whose `taken` has all that was taken, as bytes,
-   *   if there is no `onError` and a bad entry was removed, or only bad entries were found
+   * @throws ClientError `CLIENT_DECODE_FAILED` if there is no `onError` and no entry decodes
    * @example const [job] = await client.take({ prefix: "jobs/", holdMs: 30_000 });
    */
   take(options: TakeOptions): Promise<Entry<V, K>[]>;

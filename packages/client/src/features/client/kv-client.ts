@@ -58,10 +58,9 @@ import {
   SCAN_OPTIONS,
   type ScanOptions,
   scanRange,
-  type TakeOptions,
-  take,
 } from "../operations/range-calls.js";
 import type { Snapshot } from "../operations/snapshot-api.js";
+import { type TakeOptions, take } from "../operations/take.js";
 import { increment, update } from "../operations/value-changes.js";
 import type { QuorumKeyspaceOptions } from "../quorum/api.js";
 import { QuorumClient } from "../quorum/quorum-client.js";

@@ -205,12 +205,12 @@ function warnOfEditedEntry(): void {
   warnOnce(message, "TitanValueWarning");
 }
 
-function isTooLarge(error: unknown): boolean {
+export function isTooLarge(error: unknown): boolean {
   if (!isClientError(error) || error.outcome !== "not-applied") return false;
   return error.reason === "BATCH_TOO_LARGE" || error.reason === "RESPONSE_TOO_LARGE";
 }
 
-function entryAt({ results }: TxnResponse, index: number): ReadEntry | undefined {
+export function entryAt({ results }: TxnResponse, index: number): ReadEntry | undefined {
   const result = results[index]?.result;
   if (result?.$case === "get")
     return result.value.found
@@ -219,7 +219,7 @@ function entryAt({ results }: TxnResponse, index: number): ReadEntry | undefined
   throw notApplied("CLIENT_PROTOCOL", "the server did not answer a read of the transaction");
 }
 
-function getOf(key: Uint8Array): Steps[number] {
+export function getOf(key: Uint8Array): Steps[number] {
   return { operation: { $case: "get", value: { key } } };
 }
 

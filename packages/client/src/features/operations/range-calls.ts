@@ -1,18 +1,17 @@
-/** The calls on ranges of keys: reading them, taking their first keys, deleting them. */
+/** The calls on ranges of keys: reading, counting and deleting them. */
 import type * as kv from "@titan/kv-common";
-import { ORDERED_RANGE, skippingErrors, TAKE_OPTIONS, takeDecodable } from "@titan/kv-common";
+import { ORDERED_RANGE, skippingErrors } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { KeyValue, ScanRequest } from "@titan/proto";
 import { partlyDone } from "../../call/many.js";
-import { afterCall, type ClientError } from "../../model/errors.js";
+import type { ClientError } from "../../model/errors.js";
 import { BOUNDS, type Key, NO_BYTES, toBoundedRange, toKeyRange } from "../../model/keys.js";
 import { freshness } from "../../model/messages.js";
-import { CALL_OPTIONS, checkFlag, checkInteger, checkOptional } from "../../model/options.js";
+import { CALL_OPTIONS, checkFlag, checkOptional } from "../../model/options.js";
 import { QUORUM_OPTIONS, readQuorum, writeQuorum } from "../../model/quorum-options.js";
-import type { Entry, QuorumOptions, ReadOptions, WithQuorum } from "../../model/requests.js";
+import type { QuorumOptions, ReadOptions, WithQuorum } from "../../model/requests.js";
 import type { View } from "../view/view.js";
 import { type Page, PageRows } from "./page-rows.js";
-import { takeWithin } from "./waiting-takes.js";
 
 /** Which keys are read, in byte order. Without bounds: all of them. */
 export interface RangeOptions
@@ -35,9 +34,6 @@ export interface ScanOptions extends RangeOptions {
   /** Reads from this result of `client.snapshot()`. @default the latest data */
   readonly snapshot?: { readonly takenAt: Date } | undefined;
 }
-
-/** A waiting take counts as a watch, and polls if `maxConcurrentWatches` are open. */
-export interface TakeOptions extends kv.TakeOptions<ClientError> {}
 
 /** At least one bound is needed. The deadline holds for each step of the deletion. */
 export interface DeleteRangeOptions extends kv.DeleteRangeOptions, QuorumOptions {}
@@ -66,9 +62,6 @@ const DELETE_RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = {
   ...CALL_OPTIONS,
   ...QUORUM_OPTIONS,
 };
-
-/** The contract's limit on the keys of one take (kv.proto). */
-const MAX_TAKEN = 1_000;
 
 /** A view of the client, or a snapshot. */
 export interface RangeSource {
@@ -154,51 +147,6 @@ export async function count(view: RangeSource, given?: CountOptions): Promise<nu
   if (request.range === undefined) view.caller.checkCallable(options);
   else for await (const { length } of view.scanner.pages(request, options, add)) add(length);
   return total;
-}
-
-export async function take<V, K extends Key>(
-  view: View<V, K>,
-  given: TakeOptions,
-): Promise<Entry<V, K>[]> {
-  checkOptions(given, TAKE_OPTIONS, "take()");
-  // The caller may reuse its object while this call waits. Options may also be inherited.
-  const names = Object.keys(TAKE_OPTIONS) as (keyof TakeOptions)[];
-  const options: TakeOptions = Object.fromEntries(names.map((name) => [name, given?.[name]]));
-  const waitMs = options.waitMs ?? 0;
-  if (typeof waitMs !== "number" || !(waitMs >= 0)) checkInteger(waitMs, "waitMs", 0);
-  return takeDecodable(options, {
-    async take(isFirst) {
-      const entries = await takeNow(view, options);
-      const waits = isFirst && entries.length === 0 && waitMs > 0;
-      return waits ? takeWithin(view, waitMs, options, () => takeNow(view, options)) : entries;
-    },
-    decode: (entry: KeyValue) => view.codec.entry(entry),
-    failure: (error, taken) =>
-      afterCall(error, "the entries that were taken are in this error's `taken`", {
-        outcome: "unknown",
-        taken,
-      }),
-  });
-}
-
-async function takeNow(view: View, options: TakeOptions): Promise<KeyValue[]> {
-  const { caller, keyspace } = view;
-  const range = toBoundedRange(options, "take()");
-  const { reverse = false, limit = 1, holdMs } = options;
-  if (typeof reverse !== "boolean") throw new TypeError("reverse must be true or false");
-  const request = {
-    range,
-    keyspace,
-    reverse,
-    limit: checkInteger(limit, "limit", 1, MAX_TAKEN),
-    holdMs: checkOptional(holdMs, "holdMs"),
-    writeId: undefined,
-  };
-  if (range === undefined) {
-    caller.checkCallable(options);
-    return [];
-  }
-  return (await caller.call("take", request, options)).answer.entries;
 }
 
 export async function deleteRange(view: View, options: DeleteRangeOptions): Promise<number> {

@@ -52,7 +52,7 @@ export async function increment(
 ): Promise<IncrementResult> {
   const request = codec.increment(key, delta, options ?? {});
   if (!constrainsCounters(codec.values)) {
-    checkCounter(codec.values, undefined, delta);
+    checkCounter(codec.values, delta);
     const { answer } = await caller.call("increment", request, options);
     return { value: answer.value, revision: answer.revision };
   }
@@ -64,7 +64,7 @@ export async function increment(
     result.value = counterSum(old, delta, (message) =>
       notApplied("CLIENT_FAILED_PRECONDITION", message, { reason: "NOT_A_COUNTER" }),
     );
-    checkCounter(codec.values, old, result.value);
+    checkCounter(codec.values, result.value);
     return Buffer.from(String(result.value));
   };
   let hasFinalTtl = false;

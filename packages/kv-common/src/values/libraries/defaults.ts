@@ -16,6 +16,18 @@ import { featuresOf, fieldSchema } from "./structure.js";
  */
 type Answer = boolean | undefined;
 
+/** The types of Valibot's schemas for JSON values that have no fields. */
+const VALIBOT_SCALARS: readonly unknown[] = [
+  "string",
+  "number",
+  "boolean",
+  "null",
+  "undefined",
+  "literal",
+  "picklist",
+  "enum",
+];
+
 export function hasKnownStructure(schema: Schema): boolean {
   return isZod4(schema) || isFrom("valibot", schema);
 }
@@ -69,15 +81,18 @@ export function defaultReaders(schema: Schema, steps: readonly string[]): (() =>
   return fields.some(isUnsuitable) ? [] : fields.map((field) => () => readMissing(field));
 }
 
+/** Combines the answers for the branches of a union, or the sides of an intersection. */
+function anyOf(answers: readonly Answer[]): Answer {
+  return answers.includes(true) || (answers.includes(undefined) ? undefined : false);
+}
+
 function inZod(schema: Schema | undefined, steps: readonly string[]): Answer {
   if (schema?.def === undefined) return false;
   const { def } = schema;
   const [step, ...rest] = steps;
   if (step === undefined) return hasZodDefault(schema) || fillsMissingValue(schema);
-  const inAny = (parts: readonly (Schema | undefined)[]): Answer => {
-    const answers = parts.map((part) => inNestedZod(part, steps));
-    return answers.includes(true) || (answers.includes(undefined) ? undefined : false);
-  };
+  const inAny = (parts: readonly (Schema | undefined)[]): Answer =>
+    anyOf(parts.map((part) => inNestedZod(part, steps)));
   switch (def.type) {
     case "object":
       return inNestedZod(def.shape?.[step] ?? def.catchall, rest);
@@ -138,14 +153,31 @@ function inValibot(schema: (Schema & Definition) | undefined, steps: readonly st
     const isConstant = typeof schema.default !== "function";
     return isConstant ? fillsMissingValue(schema) : schema.type !== "nullable";
   }
-  const part = step === "[]" ? schema.item : schema.entries?.[step];
-  let answer: Answer;
-  if (schema.wrapped !== undefined) answer = inValibot(schema.wrapped, steps);
-  else if (part !== undefined || schema.entries !== undefined) answer = inValibot(part, rest);
+  const answer = inValibotParts(schema, step, rest);
   const mayChangeIt =
     schema.fallback !== undefined ||
     schema.pipe?.slice(1).some(({ kind }) => kind === "transformation" || kind === "schema");
   return mayChangeIt ? answer || undefined : answer;
+}
+
+/** As `inValibot`, without the schema's own fallback and pipe. */
+function inValibotParts(def: Definition, step: string, rest: readonly string[]): Answer {
+  const inWhole = (inner: Schema | undefined): Answer => inValibot(inner, [step, ...rest]);
+  if (def.wrapped !== undefined) return inWhole(def.wrapped);
+  switch (def.type) {
+    case "union":
+    case "variant":
+    case "intersect":
+      return anyOf(def.options?.map(inWhole) ?? []);
+    case "lazy":
+      // A getter with a parameter chooses the schema by the value.
+      return def.getter?.length === 0 ? inWhole(def.getter()) : undefined;
+    default: {
+      const part = step === "[]" ? def.item : def.entries?.[step];
+      if (part !== undefined || def.entries !== undefined) return inValibot(part, rest);
+      return VALIBOT_SCALARS.includes(def.type) ? false : undefined;
+    }
+  }
 }
 
 /** What a field's schema gives for a missing value. It throws if the field is required. */
