@@ -13,6 +13,7 @@ export {
   type KeyPart,
   type KeyValueStore,
   keyPrefix,
+  type Mixed,
   REMOVE,
   type Remove,
   type StandardSchema,
@@ -26,6 +27,7 @@ export {
   type ValueCodec,
   type ValueOf,
   type ValuesOption,
+  type Written,
 } from "@titan/kv-common";
 export {
   type Clock,

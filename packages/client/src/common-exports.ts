@@ -119,6 +119,7 @@ export type {
   KeyPut,
   KeysOption,
   KeyWatchEvent as CommonKeyWatchEvent,
+  Mixed,
   OrderedRange,
   PutOptions as CommonPutOptions,
   RangeOptions as CommonRangeOptions,
@@ -144,6 +145,7 @@ export type {
   WatchOptions as CommonWatchOptions,
   WatchPosition as CommonWatchPosition,
   WriteOperation as CommonWriteOperation,
+  Written,
 } from "@titan/kv-common";
 export type {
   BalancerActivity,

@@ -43,6 +43,7 @@ export type {
   Issue as SchemaIssue,
   JsonInput,
   JsonValue,
+  Mixed,
   Remove,
   Revision as WatchRevision,
   TransactionEntry,
@@ -52,6 +53,7 @@ export type {
   Verdict as SchemaResult,
   Watch,
   WatchPosition,
+  Written,
 } from "@titan/kv-common";
 export type {
   AnyPaths,
@@ -83,5 +85,4 @@ export type {
   Scalar,
   Suggested as SuggestedPath,
 } from "./model/field-types.js";
-export type { Mixed, Written } from "./model/written-types.js";
 export type { NoIndexes } from "./open-collection.js";

@@ -40,3 +40,11 @@ test("the members of a union are not mixed with each other", async () => {
   // @ts-expect-error Only a meeting has a date.
   await expect(events.insert({ kind: "lap", at })).rejects.toThrow(TypeError);
 });
+
+test("a plain value with a generated ID takes a date too", async () => {
+  const posts = (await openStore()).db.view({ values: z.object({ id, at: date }) });
+  await posts.put("post", { at });
+  expect(await posts.get("post")).toEqual({ id: expect.any(String), at });
+  // @ts-expect-error A number is neither form.
+  await expect(posts.put("post", { at: 7 })).rejects.toThrow(TypeError);
+});

@@ -5,13 +5,14 @@
 import type {
   CallOptions,
   Change,
+  Mixed,
   Remove,
   StandardSchema,
   Watch,
   WatchPosition,
+  Written,
 } from "@titan/kv-common";
 import type { At, FieldPath, FieldValue, KeyPath, KeyValue, Leaf, Scalar } from "./field-types.js";
-import type { Mixed, Written } from "./written-types.js";
 
 /** A store, shared store or client, with any type of keys and values. */
 export interface Database {

@@ -2,8 +2,14 @@
  * The public types of queues. They use only what the main entry point exports, so that its declarations
  * stay in one file.
  */
-import type { AnyTransaction, CallOptions, RecordOptions, StandardSchema } from "../index.js";
-import type { Written } from "../model/written-types.js";
+
+import type {
+  AnyTransaction,
+  CallOptions,
+  RecordOptions,
+  StandardSchema,
+  Written,
+} from "../index.js";
 
 /** `timeoutMs` and `signal` apply only to the opening. */
 export interface QueueOptions<T = unknown, W = T> extends CallOptions {

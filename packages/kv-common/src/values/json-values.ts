@@ -4,6 +4,7 @@ import { TextDecoder, types } from "node:util";
 import { escapeControls } from "@titan/platform";
 import { formatPath, type JsonPath } from "./json-path.js";
 import { checkJson } from "./json-syntax.js";
+import { hasMethods } from "./value-parts.js";
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const MAX_PLAIN_DEPTH = 32;
@@ -23,8 +24,6 @@ const BUILT_INS: readonly ((value: object) => boolean)[] = [
   types.isArrayBufferView,
   types.isArgumentsObject,
 ];
-/** Whether the class with a given prototype has methods or accessors. */
-const classes = new WeakMap<object, boolean>();
 const warnedTypes = new Set<string>();
 
 export function decodeJson(bytes: Uint8Array): unknown {
@@ -197,19 +196,6 @@ function inheritedField(instance: object): string {
   for (const field in instance)
     if (!Object.hasOwn(instance, field)) return `the inherited field "${field}"`;
   return "";
-}
-
-function hasMethods(prototype: object): boolean {
-  const known = classes.get(prototype);
-  if (known !== undefined) return known;
-  let found = false;
-  // The last prototype of the chain is the `Object.prototype` of some realm.
-  for (let at = prototype; Object.getPrototypeOf(at) !== null; at = Object.getPrototypeOf(at)) {
-    for (const [field, member] of Object.entries(Object.getOwnPropertyDescriptors(at)))
-      found ||= "get" in member || (typeof member.value === "function" && field !== "constructor");
-  }
-  classes.set(prototype, found);
-  return found;
 }
 
 /**

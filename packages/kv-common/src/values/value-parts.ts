@@ -62,3 +62,19 @@ export function isSameJson(a: unknown, b: unknown): boolean {
     Object.hasOwn(b, field) && isSameJson(a[field], b[field]);
   return fields.length === Object.keys(b).length && fields.every(isShared);
 }
+
+const classes = new WeakMap<object, boolean>();
+
+/** Whether the class with this prototype has methods or accessors, which JSON drops. */
+export function hasMethods(prototype: object): boolean {
+  const known = classes.get(prototype);
+  if (known !== undefined) return known;
+  let found = false;
+  // The last prototype of the chain is the `Object.prototype` of some realm.
+  for (let at = prototype; Object.getPrototypeOf(at) !== null; at = Object.getPrototypeOf(at)) {
+    for (const [field, member] of Object.entries(Object.getOwnPropertyDescriptors(at)))
+      found ||= "get" in member || (typeof member.value === "function" && field !== "constructor");
+  }
+  classes.set(prototype, found);
+  return found;
+}

@@ -9,6 +9,7 @@ import { decodeJson, encodeJson, stringifyJson } from "./json-values.js";
 import { decodeWithSchema, encodingWithSchema } from "./schema-values.js";
 import { isStandardSchema, type StandardSchema } from "./standard-schema.js";
 import { attempt, hasParts } from "./value-parts.js";
+import type { Mixed } from "./written-types.js";
 
 /**
  * Turns values into bytes and back: `decode(encode(value))` equals `value`.
@@ -115,7 +116,11 @@ export type JsonInput = JsonValue | object;
 /** The type of the values that are written with a {@link ValuesOption}. */
 export type InputOf<O extends ValuesOption> =
   | ValueOf<O>
-  | (O extends StandardSchema<infer Input> ? Input : O extends "json" ? JsonInput : never);
+  | (O extends StandardSchema<infer Input, infer Output>
+      ? Input | Mixed<Input, Output>
+      : O extends "json"
+        ? JsonInput
+        : never);
 
 /** The type of the values that are read with a {@link ValuesOption}. */
 export type ValueOf<O extends ValuesOption> =

@@ -1,6 +1,6 @@
 /**
- * Refuses values of Temporal where their JSON would mislead. Its text has a varying number of digits
- * or a local time, so it does not sort by time.
+ * Refuses objects whose JSON would mislead. That of Temporal's values has a varying number of digits
+ * or a local time, so it does not sort by time. That of an instance lacks its private fields.
  */
 import { formatPath, type JsonPath } from "@titan/kv-common";
 import { kindOf } from "@titan/platform/portable-checks";
@@ -8,8 +8,13 @@ import { toFieldPath } from "./stripped-fields.js";
 
 const UNSORTED = ["Temporal.Instant", "Temporal.ZonedDateTime", "Temporal.Duration"];
 
-/** For a collection without a schema, which would read the value back as a string. */
-export function refuseTemporal(value: object, path: JsonPath): void {
+/** For a collection without a schema, which would read the value back as its JSON. */
+export function refuseUnreadable(value: object, path: JsonPath): void {
+  if (!("toJSON" in value)) {
+    throw new TypeError(
+      `${formatPath(path) || "the record"}: JSON cannot represent ${value.constructor?.name}, which has methods or accessors; give it a toJSON method, or store a plain copy`,
+    );
+  }
   if (!kindOf(value).startsWith("Temporal.")) return;
   throw new TypeError(
     `${formatPath(path)}: this ${kindOf(value)} would not read back from JSON; convert it, for example to its epochMilliseconds, or give the collection a schema that does`,

@@ -1,7 +1,8 @@
-/** Temporal's JSON does not sort by time. Node.js 20 lacks Temporal, so a class stands in for it. */
+/** Objects whose JSON would mislead. Node.js 20 lacks Temporal, so a class stands in for it. */
 import { expect, test } from "vitest";
 import { z } from "zod";
 import { openCollection, unchecked } from "../src/index.js";
+import { openQueue } from "../src/queue/index.js";
 import { allow } from "./migrations.js";
 import { openStore } from "./open-store.js";
 
@@ -75,4 +76,24 @@ test("a codec to milliseconds sorts by time", async () => {
   const events = await openCollection((await openStore()).db, "events", options);
   await events.putMany([0, 500, 550].map((ms, id) => ({ id, at: new Instant(ms) })));
   expect((await events.by.at.list()).items.map(({ id }) => id)).toEqual([0, 1, 2]);
+});
+
+test("an instance with methods needs toJSON or a schema", async () => {
+  class Account {
+    readonly id = 1;
+    readonly #balance = 5;
+    get balance() {
+      return this.#balance;
+    }
+  }
+  const { db } = await openStore();
+  const bare = await openCollection(db, "accounts", { key: "id" });
+  await expect(bare.put(new Account())).rejects.toThrow("give it a toJSON method");
+  await expect(bare.put({ id: 2, of: new Account() })).rejects.toThrow("of: JSON cannot");
+  await expect((await openQueue(db, "jobs")).add(new Account())).rejects.toThrow(
+    "would not read back",
+  );
+  const schema = z.object({ id: z.number(), balance: z.number() });
+  await (await openCollection(db, "accounts", { key: "id", schema })).put(new Account());
+  expect((await bare.list()).items).toEqual([{ id: 1, balance: 5 }]);
 });

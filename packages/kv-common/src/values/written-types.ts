@@ -1,12 +1,11 @@
 /** What a write accepts under a schema with the input `W` and the output `T`. */
-import type { Leaf } from "./field-types.js";
 
 export type Written<W, T> = W | T | Mixed<W, T>;
 
 /** An input in which each field has its input or its output type. A field with a default is optional. */
 export type Mixed<W, T> = [T] extends [W]
   ? never
-  : W extends Leaf
+  : W extends string | number | boolean | Date
     ? never
     : W extends readonly unknown[]
       ? T extends readonly (infer Item)[]
