@@ -21,7 +21,7 @@ async function setUp() {
   const { posts, importPosts } = await (await import(file)).make(db);
   const load = (...lines: string[]) =>
     importPosts(Readable.from([Buffer.from(lines.join("\r\n"))]));
-  return { posts, load };
+  return { posts, load, importPosts };
 }
 
 function post(id: string, date: string, more = ""): string {
@@ -90,3 +90,17 @@ test.each([
   const { load } = await setUp();
   await expect(load(VALID, "", text)).rejects.toThrow("line 3 is not one valid document");
 });
+
+test.each(["utf8", "latin1", "utf16le"] as const)(
+  "text in %s is stored unchanged if that is UTF-8, and otherwise refused",
+  async (encoding) => {
+    const { posts, importPosts } = await setUp();
+    const id = "Grüner\u2028Tee";
+    const mark = encoding === "latin1" ? "" : "\uFEFF";
+    const bytes = Buffer.from(mark + post(`"${id}"`, '"2024-01-01T00:00:00Z"'), encoding);
+    const importing = importPosts(Readable.from([...bytes].map((byte) => Buffer.of(byte))));
+    if (encoding === "utf8") await importing;
+    else await expect(importing).rejects.toThrow(/^line 1 .*utf-8/);
+    expect((await posts.get(id))?._id).toBe(encoding === "utf8" ? id : undefined);
+  },
+);
