@@ -8,7 +8,7 @@ import { globalAgent } from "node:https";
 import { reasonOf } from "@titan/platform";
 import { BackupError, io, unusable } from "../model/errors.js";
 import { RequestFailure } from "./s3-http.js";
-import { type Credentials, NO_CREDENTIALS, type S3Settings } from "./s3-settings.js";
+import { type Credentials, checkHeader, NO_CREDENTIALS, type S3Settings } from "./s3-settings.js";
 
 const RENEWAL_MARGIN_MS = 900_000;
 const RENEWAL_RETRY_MS = 10_000;
@@ -56,9 +56,33 @@ export class S3Credentials {
     return this.#settings.identity.kind !== "keys";
   }
 
+  /** The settings from which the credentials come, for messages. */
+  get #source(): string {
+    const { identity } = this.#settings;
+    switch (identity.kind) {
+      case "keys":
+        return "the environment";
+      case "role":
+        return "AWS_ROLE_ARN";
+      case "profile": {
+        const files = [identity.filepath, identity.configFilepath].filter((file) => file !== "");
+        return `the profile "${identity.profile}" in ${files.join(" or ")}`;
+      }
+      case "container":
+        return identity["awsContainerAuthorizationTokenFile"]
+          ? "the container's agent, with AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"
+          : "the container's agent";
+      case "instance":
+        return "instance metadata";
+    }
+  }
+
   async #renew(ca: string | undefined): Promise<Credentials> {
     this.#renewAtMs = this.#nowMs() + RENEWAL_RETRY_MS;
-    this.#current = await this.#load(ca);
+    const loaded = await this.#load(ca);
+    checkHeader(`the access key ID from ${this.#source}`, loaded.accessKeyId);
+    checkHeader(`the session token from ${this.#source}`, loaded.sessionToken);
+    this.#current = loaded;
     this.#expiresAtMs = this.#current.expiration?.getTime() ?? Infinity;
     const lifeMs = this.#expiresAtMs - this.#nowMs();
     this.#renewAtMs = this.#expiresAtMs - Math.min(lifeMs / 2, RENEWAL_MARGIN_MS);
@@ -105,17 +129,20 @@ export class S3Credentials {
   #failureOf(error: ProviderError): Error {
     const { kind } = this.#settings.identity;
     const [reason = ""] = reasonOf(error).split("\n");
-    const problem = `getting the ${kind}'s credentials failed: ${reason}`;
+    const problem = `getting the ${kind}'s credentials failed: ${reason} (from ${this.#source})`;
     if (kind === "profile" && error.name === "CredentialsProviderError") {
       if (reason.includes("sso login")) return unusable(problem);
-      if (this.#current === undefined) return unusable(`${NO_CREDENTIALS} (${problem})`);
+      if (this.#current === undefined) return unusable(`${NO_CREDENTIALS}; ${problem}`);
     }
+    // A provider has put a token or a source profile's key into a header of its own request.
+    if (error.code === "ERR_INVALID_CHAR") return unusable(problem);
     const response = { statusCode: error.$metadata?.httpStatusCode, headers: {} };
     return new RequestFailure(problem, error.Code ?? "NoCredentials", response);
   }
 }
 
 interface ProviderError extends Error {
+  readonly code?: string;
   readonly Code?: string;
   readonly $metadata?: { readonly httpStatusCode?: number };
 }

@@ -109,6 +109,14 @@ function awsEndpoint(service: string, region: string): URL {
   return new URL(`https://${service}.${region}.amazonaws.com${suffix}`);
 }
 
+/** Checks a value for an HTTP header, whose own validation would quote it and not name it. */
+export function checkHeader(setting: string, value: string | undefined): void {
+  if (!/[^!-~]/.test(value ?? "")) return;
+  throw unusable(
+    `${setting} contains an invalid character, such as a space or a typographic quote`,
+  );
+}
+
 type Get = (name: string) => string | undefined;
 
 function endpointOf(get: Get, specific: string): URL | undefined {
@@ -130,10 +138,8 @@ function identityOf(get: Get, region: string): Identity {
   };
   const keys = pair("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY");
   if (keys !== undefined) {
-    // These values go into HTTP headers, whose own validation error would quote them.
-    for (const name of ["AWS_ACCESS_KEY_ID", "AWS_SESSION_TOKEN"]) {
-      if (/[^!-~]/.test(get(name) ?? "")) throw unusable(`${name} contains an invalid character`);
-    }
+    checkHeader("AWS_ACCESS_KEY_ID", keys[0]);
+    checkHeader("AWS_SESSION_TOKEN", get("AWS_SESSION_TOKEN"));
     const sessionToken = get("AWS_SESSION_TOKEN");
     return {
       kind: "keys",
@@ -168,8 +174,12 @@ function ambientIdentityOf(get: Get): Identity {
     awsContainerAuthorizationToken: get("AWS_CONTAINER_AUTHORIZATION_TOKEN") ?? "",
     awsContainerAuthorizationTokenFile: get("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE") ?? "",
   };
-  if (agent.awsContainerCredentialsRelativeUri || agent.awsContainerCredentialsFullUri)
+  if (agent.awsContainerCredentialsRelativeUri || agent.awsContainerCredentialsFullUri) {
+    // Unlike a key, this header may have several words.
+    const token = agent.awsContainerAuthorizationToken.replaceAll(" ", "");
+    checkHeader("AWS_CONTAINER_AUTHORIZATION_TOKEN", token);
     return { kind: "container", ...agent };
+  }
   if (get("AWS_EC2_METADATA_DISABLED")?.toLowerCase() === "false") {
     // This provider reads its endpoint from `process.env`, which must match the given variables.
     const name = "AWS_EC2_METADATA_SERVICE_ENDPOINT";
@@ -189,6 +199,6 @@ function encryptionOf(get: Get): Record<string, string> {
     throw unusable("AWS_SERVER_SIDE_ENCRYPTION must be AES256, aws:kms or aws:kms:dsse");
   if (key === undefined) return { [header]: method };
   if (method === "AES256") throw unusable("AWS_SSE_KMS_KEY_ID cannot be used with AES256");
-  if (/[^!-~]/.test(key)) throw unusable("AWS_SSE_KMS_KEY_ID contains an invalid character");
+  checkHeader("AWS_SSE_KMS_KEY_ID", key);
   return { [header]: method, [`${header}-aws-kms-key-id`]: key };
 }

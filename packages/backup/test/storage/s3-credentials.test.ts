@@ -131,3 +131,27 @@ test("the instance metadata service is queried only when that is enabled", async
   expect(issuer.calls).toBe(0);
   expect(await writer({ AWS_EC2_METADATA_DISABLED: "false" })()).toBe("for-instance");
 });
+
+test.each([
+  ["access key ID", profile("default", "token").replace("=id", "=“id”")],
+  ["session token", profile("default", "“hunter2”")],
+])("a profile's %s that no header can hold is named, and not shown", async (name, text) => {
+  const { file, writer } = await setUp();
+  const path = file("credentials", text);
+  const error = await errorOf(writer({ AWS_SHARED_CREDENTIALS_FILE: path })());
+  expect(String(error)).toContain(`the ${name} from the profile "default" in ${path} contains`);
+  expect([isPermanent(error), String(error).includes("“")]).toEqual([true, false]);
+});
+
+test("a container's token that no header can hold is named", async () => {
+  const { mock, file, writer } = await setUp();
+  const agent = { AWS_CONTAINER_CREDENTIALS_FULL_URI: mock.endpoint };
+  for (const [name, value] of Object.entries({
+    AWS_CONTAINER_AUTHORIZATION_TOKEN: "“hunter2”",
+    AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: file("agent", "“hunter2”"),
+  })) {
+    const error = await errorOf((async () => writer({ ...agent, [name]: value })())());
+    expect(String(error)).toContain(name);
+    expect(String(error)).not.toContain("hunter2");
+  }
+});
