@@ -25,7 +25,12 @@ const LINES = {
   watch: ['watch --limit 1 --from [{"shard":0,"revision":1}]', "!watch --from $"],
   batch: ["batch $ $", "!batch @/no$"],
   export: ["export", "export --output @/export$"],
-  import: ["import @/export$ --dry-run", "import @/export$", "!import @/text"],
+  import: [
+    "import @/export$ --dry-run --bypass-collections",
+    "import @/export$ --bypass-collections",
+    "!import @/export$",
+    "!import @/text",
+  ],
   backup: ["backup @/backup$", "backup verify @/backup$"],
   restore: ["restore @/backup$ --prefix $ --keyspace default --replace --dry-run"],
   promote: ["!promote @/no$"],

@@ -322,7 +322,7 @@ test.each([
   ["{shop}mails", "{shop}mails~queue"],
   ["mails", "mails~queue{mails}"],
 ])(
-  "importing jobs for the queue %s warns if that queue exists, also in a dry run",
+  "importing jobs for the queue %s is refused if that queue exists, also in a dry run",
   async (name, root) => {
     const keys = [
       `${root}#format`,
@@ -334,8 +334,9 @@ test.each([
       (await titan(["import", ...flags], { client, stdin })).stderr;
     expect([await warnings("--dry-run"), await warnings()]).toEqual(["", ""]);
     for (const text of [await warnings("--dry-run"), await warnings()]) {
-      expect(text).toContain(`duplicate waiting ones: "${name}"`);
-      expect(text).toContain("--prefix 'NAME#'");
+      expect(text).toContain(`line 1: the queue "${name}" already exists`);
+      expect(text).toContain("--bypass-collections");
     }
+    expect(await warnings("--bypass-collections")).toContain(`twice, in the queue "${name}"`);
   },
 );

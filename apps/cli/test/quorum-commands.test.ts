@@ -69,10 +69,16 @@ test("import handles siblings without listing keyspaces", async () => {
   await client.admin.createKeyspace("carts", { quorum: true });
   const list = vi.spyOn(client.admin, "listKeyspaces");
   const stdin = '{"key":"k","value":"a"}\n{"key":"k","value":"b","sibling":true}\n';
-  const into = (name: string) => titan(["import", "--keyspace", name], { client, stdin });
+  const into = (name: string, ...flags: string[]) =>
+    titan(["import", "--keyspace", name, ...flags], { client, stdin });
   expect(await into("carts")).toMatchObject({ code: 0, stderr: "" });
   expect((await client.quorum("carts").get("k")).values).toHaveLength(2);
-  expect((await into("default")).stderr).toContain("only the newest sibling");
+  expect(await into("carts", "--dry-run")).toMatchObject({ code: 0, stderr: "" });
+  expect(await into("default")).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining("--accept-loss"),
+  });
+  expect((await into("default", "--accept-loss")).stderr).toContain("only the newest sibling");
   expect(String(await client.storedValue("k"))).toBe("b");
   expect([list.mock.calls, client.methods.includes("listKeyspaces")]).toEqual([[], false]);
 });

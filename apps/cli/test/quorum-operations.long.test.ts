@@ -59,7 +59,7 @@ test("export and import keep siblings, and a repeated import adds none", async (
     expect(minutes).toHaveLength(2);
     expect(Object.fromEntries(minutes)).toEqual({ milk: 60, tea: 0 });
   }
-  expect((await run("import", stdout)).stderr).toContain("only the newest sibling");
+  expect((await run("import --accept-loss", stdout)).stderr).toContain("only the newest sibling");
   expect(await client.get("a")).toBe("milk");
 
   const reordered = stdout.split("\n").reverse().join("\n");

@@ -122,7 +122,7 @@ async function readOperations(
   let expired = 0;
   const keys = new Set<string>();
   for await (const entry of reader.read(readChunks(ports, file, call.signal))) {
-    checkEntry(entry);
+    checkEntry(entry, ports.clock.wallMs());
     const operation = toOperation(entry);
     const { expiresAtMs } = entry;
     if ((expiresAtMs ?? Infinity) <= ports.clock.wallMs() && !keys.has(nameOf(operation))) {

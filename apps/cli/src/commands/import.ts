@@ -4,8 +4,11 @@ import type { QuorumOptions } from "@titan/client";
 import {
   type EntryReader,
   type ImportOptions,
+  InputError,
   lastCompleteLine,
+  lossError,
   positionText,
+  SIBLINGS_LOST,
 } from "@titan/kv-common/import";
 import { createEntryReader } from "@titan/kv-common/import-reader";
 import { StoppedMidway } from "../errors.js";
@@ -24,6 +27,21 @@ interface ImportFlags extends ImportOptions, QuorumOptions {
   readonly dryRun?: true;
 }
 
+/** One pass over the input. */
+interface Pass {
+  readonly file: string;
+  readonly flags: ImportFlags;
+  readonly limits: ImportLimits;
+  readonly reader: EntryReader;
+}
+
+interface Counts {
+  /** The keys that were read, without their further siblings. */
+  readonly checked: number;
+  readonly expired: number;
+  readonly bytes: number;
+}
+
 export function registerImport(program: CliCommand): void {
   const usage = program.isShell ? "<file> [options]" : "[file] [options]";
   const command = withWriteLevels(
@@ -34,7 +52,8 @@ export function registerImport(program: CliCommand): void {
         "is stored separately: a failed import reports which keys were stored, and can be repeated.",
     )
     .fileArgument()
-    .option("--dry-run", "check the file without storing anything");
+    .option("--dry-run", "check the file without storing anything")
+    .option("--bypass-collections", "write into existing collections and queues; then rebuild()");
   withRecordOptions(command)
     .addHelpText("after", FORMAT + (program.isShell ? "" : EXAMPLES))
     .run(run);
@@ -56,61 +75,23 @@ function createReader(
 
 async function run(context: CommandContext, path: string | undefined, flags: ImportFlags): Ending {
   const file = path ?? "-";
-  const { client, ports, call, print } = context;
+  const { print } = context;
   const dryRun = flags.dryRun === true;
   const limits = new ImportLimits(context);
   const reader = createReader(flags, context, limits);
-  const meter = new ProgressMeter(ports.clock, await ports.sizeOf(file));
-  const window = new PutWindow(client, { ...call, ...toLevels(flags) }, ports.clock);
-  const siblings = new SiblingLines(context);
-  let lastLine = 0;
-  let extraValues = 0;
-  let expired = 0;
-  const target = {
-    keys: (range: object) => client.keys({ ...call, ...range }),
-    put: (key: Buffer, value: Buffer) => client.put(key, value, call),
-  };
-  const dryTarget = { keys: (range: object) => limits.keysIfReachable(range) };
+  const pass = { file, flags, limits, reader };
+  // A file is checked whole first, so that a refusal leaves the keyspace as it was.
+  if (!dryRun && (await isRereadable(context, file))) {
+    await check(context, { ...pass, reader: createReader(flags, context, limits) });
+  }
+  let counts: Counts;
   try {
-    const chunks = meter.counted(readChunks(ports, file, call.signal));
-    for await (const entry of reader.read(chunks, dryRun ? dryTarget : target)) {
-      call.signal.throwIfAborted();
-      checkEntry(entry);
-      const { expiresAtMs } = entry;
-      if (expiresAtMs !== undefined && expiresAtMs <= ports.clock.wallMs()) {
-        expired += 1;
-        await window.supersede(entry);
-      } else {
-        const isSibling = siblings.continuesKey(entry);
-        if (isSibling) extraValues += 1;
-        if (dryRun) await limits.check(entry, isSibling);
-        else await window.add(entry, isSibling ? siblings : undefined);
-      }
-      meter.entries += 1;
-      if (window.hasFailed) break;
-      lastLine = lastCompleteLine(entry);
-      const progress = meter.update();
-      if (progress !== undefined) await print.status(progress);
-    }
-    await window.settled();
-    if (dryRun) await limits.checkKeyspace();
-  } catch (error) {
-    await window.settled();
-    // If nothing was written, report the error alone, without a summary of the progress.
-    if (!call.signal.aborted && !window.hasFailed && window.applied === 0) throw error;
-    throw stopped(call.signal.aborted ? call.signal.reason : error, window, lastLine);
+    counts = await (dryRun ? check : store)(context, pass);
   } finally {
     if (!print.isJson) for (const warning of reader.warnings) await print.warn(warning);
-    if (window.late > 0) {
-      await print.warn(
-        `${keyCount(window.late)} may expire late; repeat the import to correct this`,
-      );
-    }
   }
-  if (window.hasFailed) throw stopped(call.signal.reason, window, lastLine);
-  const { bytes } = meter;
-  const checked = meter.entries - extraValues;
-  expired += window.expired;
+  if (dryRun) await limits.checkKeyspace();
+  const { checked, expired, bytes } = counts;
   const imported = dryRun ? 0 : checked - expired;
   const warnings = reader.warnings.length > 0 ? reader.warnings : undefined;
   const json = { imported, checked, bytes, dryRun, format: reader.origin, warnings };
@@ -122,11 +103,103 @@ async function run(context: CommandContext, path: string | undefined, flags: Imp
   await print.done(`${text}; skipped ${keyCount(expired)} that had expired`, { ...json, expired });
 }
 
+/** On some systems, all readers of /dev/stdin or /dev/fd/N share one position in the file. */
+async function isRereadable({ ports }: CommandContext, file: string): Promise<boolean> {
+  return !/^(-$|\/dev\/(stdin$|fd\/))/.test(file) && (await ports.sizeOf(file)) !== undefined;
+}
+
+/** Reads the input as `store` does, and throws what that would meet. It writes nothing. */
+async function check(context: CommandContext, pass: Pass): Promise<Counts> {
+  const { ports, call, print } = context;
+  const { file, flags, limits, reader } = pass;
+  const meter = new ProgressMeter(ports.clock, await ports.sizeOf(file));
+  const siblings = new SiblingLines(context, flags.acceptLoss === true);
+  const chunks = meter.counted(readChunks(ports, file, call.signal));
+  const target = { entries: (range: object) => limits.entriesIfReachable(range) };
+  const hasLevel = (flags.w ?? flags.consistency) !== undefined;
+  let extraValues = 0;
+  let expired = 0;
+  for await (const entry of reader.read(chunks, target)) {
+    call.signal.throwIfAborted();
+    const nowMs = ports.clock.wallMs();
+    checkEntry(entry, nowMs);
+    if ((entry.expiresAtMs ?? Infinity) <= nowMs) expired += 1;
+    else {
+      const isSibling = siblings.continuesKey(entry);
+      if (isSibling) extraValues += 1;
+      if (isSibling && !flags.acceptLoss && (await limits.isRaft(entry.key))) {
+        throw lossError(SIBLINGS_LOST, entry);
+      }
+      if (hasLevel && (await limits.isRaft(entry.key))) {
+        throw new InputError(
+          "--w and --consistency need a quorum keyspace; omit them, or select one",
+        );
+      }
+      await limits.check(entry, isSibling);
+    }
+    meter.entries += 1;
+    const progress = meter.update();
+    if (progress !== undefined) await print.status(`checking  ${progress}`);
+  }
+  return { checked: meter.entries - extraValues, expired, bytes: meter.bytes };
+}
+
+async function store(context: CommandContext, { file, flags, reader }: Pass): Promise<Counts> {
+  const { client, ports, call, print } = context;
+  const meter = new ProgressMeter(ports.clock, await ports.sizeOf(file));
+  const window = new PutWindow(client, { ...call, ...toLevels(flags) }, ports.clock);
+  const siblings = new SiblingLines(context, flags.acceptLoss === true);
+  let lastLine = 0;
+  let extraValues = 0;
+  let expired = 0;
+  const target = {
+    entries: (range: object) => client.scan({ ...call, ...range }),
+    put: (key: Buffer, value: Buffer) => client.put(key, value, call),
+  };
+  try {
+    const chunks = meter.counted(readChunks(ports, file, call.signal));
+    for await (const entry of reader.read(chunks, target)) {
+      call.signal.throwIfAborted();
+      const nowMs = ports.clock.wallMs();
+      checkEntry(entry, nowMs);
+      if ((entry.expiresAtMs ?? Infinity) <= nowMs) {
+        expired += 1;
+        await window.supersede(entry);
+      } else {
+        const isSibling = siblings.continuesKey(entry);
+        if (isSibling) extraValues += 1;
+        await window.add(entry, isSibling ? siblings : undefined);
+      }
+      meter.entries += 1;
+      if (window.hasFailed) break;
+      lastLine = lastCompleteLine(entry);
+      const progress = meter.update();
+      if (progress !== undefined) await print.status(progress);
+    }
+    await window.settled();
+  } catch (error) {
+    await window.settled();
+    // If nothing was written, report the error alone, without a summary of the progress.
+    if (!call.signal.aborted && !window.hasFailed && window.applied === 0) throw error;
+    throw stopped(call.signal.aborted ? call.signal.reason : error, window, lastLine, reader);
+  } finally {
+    if (window.late > 0) {
+      await print.warn(
+        `${keyCount(window.late)} may expire late; repeat the import to correct this`,
+      );
+    }
+  }
+  if (window.hasFailed) throw stopped(call.signal.reason, window, lastLine, reader);
+  expired += window.expired;
+  return { checked: meter.entries - extraValues, expired, bytes: meter.bytes };
+}
+
 /** @param cause is `undefined` when a failed put has stopped the import */
 function stopped(
   cause: unknown,
   { applied, failures }: PutWindow,
   lastLine: number,
+  { hasCollectionKeys }: EntryReader,
 ): StoppedMidway {
   const unknown = failures.filter(
     ({ error }) => !isClientError(error) || error.outcome === "unknown",
@@ -145,7 +218,10 @@ function stopped(
     text: applied > 0 && wholeUpToLine > 0 ? `${what}; ${upTo}` : what,
     counts: { applied, unknown, wholeUpToLine },
     outcome: isUntouched ? "not-applied" : "unknown",
-    advice: "The import can be repeated: keys that are already stored are stored again.",
+    advice:
+      hasCollectionKeys && !isUntouched
+        ? "To repeat the import over the collections and queues that it has begun, add --bypass-collections."
+        : "The import can be repeated: keys that are already stored are stored again.",
   });
 }
 
@@ -155,15 +231,17 @@ Formats, detected from the content, also with gzip, or in UTF-16 with a byte ord
   array     an array of such objects, or of [key, value] pairs
   object    {"user:1":"Ada","user:2":"Grace"}
   etcd      the output of 'etcdctl get --prefix "" -w json'
-  consul    the output of 'consul kv export'
+  consul    the output of 'consul kv export'; it needs --format consul
   csv, tsv  a header with the columns key and value; a title above it and blank rows are skipped
 
 Strings are stored as text, and other JSON values as JSON. --base64 and --hex decode strings; for JSON lines
 they also need --format jsonl, and an export needs neither.
-In a record, {"base64":"…"} and {"hex":"…"} are bytes. "ttlMs" counts from now, unless
-there is an "expiresAtMs"; an entry is skipped if that has passed. Of two entries with one key the later one
-wins. An invalid entry ends the import, and earlier ones may be stored by then: --dry-run finds it first, and
-checks the server's limits if it can reach one.
+In a record, {"base64":"…"} and {"hex":"…"} are bytes, unless you select its fields. "ttlMs" counts from now,
+unless there is an "expiresAtMs"; an entry is skipped if that has passed. Of two entries with one key the later
+one wins. Keys of a collection that already has data, or of an existing queue, are refused.
+
+A file is checked whole before the first write. In a pipe, an invalid entry ends the import, and earlier ones may
+be stored by then. --dry-run only checks, also against the server if it can reach one.
 `;
 
 const EXAMPLES = `
@@ -173,5 +251,5 @@ Examples:
   titan import users.ndjson.gz --keyspace copy
   titan import users.csv --key-column email --whole-record
   titan import mongoexport.json --key-field _id --whole-record
-  consul kv export app/ | titan import
+  consul kv export app/ | titan import --format consul
 `;

@@ -26,6 +26,7 @@ interface RestoreFlags extends TransferFlags {
   readonly into?: string;
   readonly replace?: true;
   readonly force?: true;
+  readonly bypassCollections?: true;
   readonly dryRun?: true;
   readonly acceptInDoubt?: true;
 }
@@ -49,6 +50,7 @@ export function registerRestore(program: CliCommand): void {
     .option("--into <keyspace>", "restore one keyspace under this name, beside the current data")
     .option("--replace", "make the keyspace or prefix as it was: overwrite and delete keys")
     .option("--force", "replace despite an empty, incomplete or old backup")
+    .option("--bypass-collections", "write into existing collections and queues; then rebuild()")
     .option("--dry-run", "check and report what would change, and write nothing")
     .option("--encryption-key-file <path>", "the secret that the backup is encrypted with")
     .option("--no-access", "omit users, roles and the access mode, even if keys become public")
@@ -78,6 +80,7 @@ export function registerRestore(program: CliCommand): void {
 const RESTORE_HELP = `
 It restores all keyspaces, unless --keyspace names some (a,b). The target must be empty,
 unless you pass --only-missing, --into or --replace, which suit a cluster that is in use.
+Changes to a collection that already has data, or to an existing queue, are refused.
 --timeout applies to each call, and is 30s by default.
 If access control was on, call with the token of an administrator of the original cluster, or
 enable access control in the new one first.
@@ -109,6 +112,7 @@ async function runRestore(context: CommandContext, paths: string[], flags: Resto
   const options = {
     ...(await transferOptions(flags, context)),
     ...moment,
+    bypassCollections: flags.bypassCollections,
     ...({ ttl, minToken, spaceCheck, into, force, dryRun, existing, acceptInDoubt } as const),
     onMoment: async (chosen: string) => {
       restoredAt = chosen;

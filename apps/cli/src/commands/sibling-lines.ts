@@ -4,16 +4,18 @@
  */
 
 import type { QuorumPutOptions } from "@titan/client";
-import type { ImportEntry } from "@titan/kv-common/import";
+import { type ImportEntry, lossError, SIBLINGS_LOST } from "@titan/kv-common/import";
 import { isClientError } from "../failure.js";
 import type { CommandContext } from "../parse/command.js";
 
 export class SiblingLines {
   readonly #context: CommandContext;
+  readonly #acceptsLoss: boolean;
   #lastKey: Uint8Array | undefined;
   #isRaft = false;
 
-  constructor(context: CommandContext) {
+  constructor(context: CommandContext, acceptsLoss: boolean) {
+    this.#acceptsLoss = acceptsLoss;
     this.#context = context;
   }
 
@@ -31,8 +33,10 @@ export class SiblingLines {
    * Adds a value as a further sibling of its key. The put's result shows whether this is a quorum
    * keyspace; listing keyspaces could fail on a node that is cut off.
    * @returns false, and warns once, if the target is not a quorum keyspace
+   * @throws InputError in that case, unless the user has accepted the loss
    */
-  async add({ key, value }: ImportEntry, options: QuorumPutOptions): Promise<boolean> {
+  async add(entry: ImportEntry, options: QuorumPutOptions): Promise<boolean> {
+    const { key, value } = entry;
     const { client, settings, print } = this.#context;
     if (!this.#isRaft && settings.keyspace) {
       try {
@@ -42,11 +46,10 @@ export class SiblingLines {
         if (!isClientError(error) || error.reason !== "NOT_QUORUM_KEYSPACE") throw error;
       }
     }
+    if (!this.#acceptsLoss) throw lossError(SIBLINGS_LOST, entry);
     if (this.#isRaft) return false;
     this.#isRaft = true;
-    await print.warn(
-      "the target is not a quorum keyspace, so only the newest sibling of each key is kept",
-    );
+    await print.warn(SIBLINGS_LOST);
     return false;
   }
 }

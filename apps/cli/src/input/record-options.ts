@@ -10,6 +10,9 @@ import { reasonOf } from "@titan/platform";
 import { checkKey } from "../encoding.js";
 import type { CliCommand } from "../parse/command.js";
 
+/** The longest time to live that a server accepts. */
+const MAX_TTL_MS = 100 * 365 * 24 * 3_600_000;
+
 export function withRecordOptions(command: CliCommand): CliCommand {
   return command
     .choiceOption("--format <name>", "the format (default: detected)", IMPORT_FORMATS)
@@ -21,17 +24,23 @@ export function withRecordOptions(command: CliCommand): CliCommand {
       text.split(","),
     )
     .option("--delimiter <character>", "CSV: the delimiter (default: detected)")
-    .option("--no-quotes", "CSV: quotes are ordinary characters");
+    .option("--no-quotes", "CSV: quotes are ordinary characters")
+    .option("--accept-loss", "only warn of what cannot be stored, such as leases or siblings");
 }
 
 export function hasRecordOptions(flags: ImportOptions): boolean {
   const { format, encoding, keyField, valueField, wholeRecord, columns, delimiter } = flags;
   const given = format ?? encoding ?? keyField ?? valueField ?? wholeRecord ?? columns ?? delimiter;
-  return given !== undefined || flags.quotes === false;
+  return given !== undefined || flags.quotes === false || flags.acceptLoss === true;
 }
 
-/** @throws InputError if no server accepts the entry's key */
-export function checkEntry(entry: ImportEntry): void {
+/** @throws InputError if no server accepts the entry's key or expiry */
+export function checkEntry(entry: ImportEntry, nowMs: number): void {
+  const { ttlMs = 0, expiresAtMs } = entry;
+  if ((expiresAtMs === undefined ? ttlMs : expiresAtMs - nowMs) > MAX_TTL_MS) {
+    const advice = "leave it out for a key that never expires";
+    throw new InputError(`the expiry is more than 100 years away; ${advice}`, entry);
+  }
   try {
     checkKey(entry.key);
   } catch (error) {

@@ -86,7 +86,7 @@ test("putMany splits records that exceed one transaction", async () => {
 const BY_ROLE = { key: "id", indexes: { role: { fields: ["role"] } } } as const;
 const INCONSISTENT = { code: "COLLECTION_INCONSISTENT" };
 
-test("an import warns only if the target collection already exists, and its record count is then checked", async () => {
+test("an import into a collection with data needs the bypass, and its record count is then checked", async () => {
   const titan = async (input: string, ...args: string[]) => {
     const program = [join(ROOT, "apps/cli/bin/titan.js"), "--endpoint", endpoint];
     const run = promisify(execFile)(process.execPath, [...program, "--timeout", "2m", ...args]);
@@ -97,14 +97,16 @@ test("an import warns only if the target collection already exists, and its reco
   await staff.put({ id: 1, role: "member" });
   const { stdout: dump } = await titan("", "export", "staff#");
   await staff.put({ id: 1, role: "admin" });
-  const { stderr } = await titan(dump + dump.replaceAll("staff#", "guests#"), "import");
+  await expect(titan(dump, "import")).rejects.toThrow('the collection "staff" already has data');
+  const both = dump + dump.replaceAll("staff#", "guests#");
+  const { stderr } = await titan(both, "import", "--bypass-collections");
   expect(stderr).toMatch(/call rebuild\(\) on "staff"$/m);
   await expect(staff.by.role.count()).rejects.toMatchObject(INCONSISTENT);
   await staff.rebuild();
   expect([await staff.by.role.count(), await client.has("staff#unverified")]).toEqual([1, false]);
 });
 
-test("a restore warns if the target collection already exists, and its record count is then checked", async () => {
+test("a restore into a collection with data needs the bypass, and its record count is then checked", async () => {
   const scratch = mkdtempSync(join(tmpdir(), "titan-collection-restore-"));
   onTestFinished(() => rmSync(scratch, { recursive: true }));
   await client.admin.createKeyspace("restored");
@@ -126,15 +128,31 @@ test("a restore warns if the target collection already exists, and its record co
   expect(await warnings({ existing: "keep" })).toEqual([]);
   await staff.put({ id: 1, role: "admin" });
   expect(await warnings({ into: "copy" })).toEqual([]);
-  expect(await warnings({ existing: "keep", dryRun: true })).toEqual(warned);
+  const refusal = { code: "BACKUP_NOT_EMPTY", outcome: "not-applied" };
+  for (const existing of ["keep", "replace"] as const) {
+    for (const more of [{}, { dryRun: true }, { resume: true }]) {
+      await expect(warnings({ existing, ...more })).rejects.toMatchObject(refusal);
+    }
+  }
+  const bypassCollections = true;
+  expect(await warnings({ existing: "keep", dryRun: true, bypassCollections })).toEqual(warned);
   expect(await db.has("staff#unverified")).toBe(false);
-  expect(await warnings({ existing: "keep" })).toEqual(warned);
+  expect(await warnings({ existing: "keep", bypassCollections })).toEqual(warned);
   await expect(staff.by.role.count()).rejects.toMatchObject(INCONSISTENT);
   await staff.rebuild();
   expect(await staff.by.role.count()).toBe(1);
   await db.deleteRange({ prefix: "staff#r" });
-  expect(await warnings({ prefix: "staff#r" })).toEqual(warned);
-  expect(await warnings({ existing: "replace" })).toEqual(warned);
+  await expect(warnings({ prefix: "staff#r" })).rejects.toMatchObject(refusal);
+  expect(await warnings({ prefix: "staff#r", bypassCollections })).toEqual(warned);
+  expect(await warnings({ existing: "replace", bypassCollections })).toEqual(warned);
+  expect(await staff.verify()).toMatchObject({ records: 1, problems: [] });
+
+  // Neither an emptied collection nor the remains of an interrupted restore need the bypass.
+  await staff.clear();
+  expect(await warnings({ existing: "keep" })).toEqual([]);
+  await db.deleteRange({ prefix: "staff#r" });
+  await expect(warnings({ existing: "keep" })).rejects.toMatchObject(refusal);
+  expect(await warnings({ existing: "keep", resume: true })).toEqual([]);
   expect(await staff.verify()).toMatchObject({ records: 1, problems: [] });
 });
 

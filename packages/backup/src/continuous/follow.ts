@@ -11,7 +11,13 @@ import { ClusterCalls } from "../model/cluster-calls.js";
 import type { ClusterConnection } from "../model/connection.js";
 import { BackupError, mismatch } from "../model/errors.js";
 import type { FollowOptions, FollowProgress } from "../model/feed-options.js";
-import { isEverything, selectKeyspaces, TRANSFER_OPTIONS, toSelection } from "../model/options.js";
+import {
+  isEverything,
+  namedOnly,
+  selectKeyspaces,
+  TRANSFER_OPTIONS,
+  toSelection,
+} from "../model/options.js";
 import { type BackupStorage, isStorage, listNames } from "../model/storage.js";
 import { memoryStorage } from "../storage/memory-storage.js";
 import { isUrl } from "../storage/open-storage.js";
@@ -159,7 +165,7 @@ async function openOrCreate(
   checkCluster(store, (await calls.readMap()).clusterId);
   const { identity } = store;
   const advice = "use the same options as before, or another target";
-  if (JSON.stringify(identity.selection) !== JSON.stringify(selection)) {
+  if (JSON.stringify(namedOnly(identity.selection)) !== JSON.stringify(selection)) {
     throw mismatch(`${storage.location} covers other keyspaces or another prefix: ${advice}`);
   }
   if (identity.access !== access) {

@@ -1,5 +1,5 @@
-import { expect, onTestFinished, test, vi } from "vitest";
-import { selectKeyspaces, toSelection } from "./options.js";
+import { expect, test } from "vitest";
+import { namedOnly, selectKeyspaces, toSelection } from "./options.js";
 
 const unset = undefined as unknown as string;
 
@@ -8,15 +8,13 @@ test("a list of keyspaces without any name is refused, since it would select not
     expect(() => toSelection({ keyspaces })).toThrow("at least one name");
 });
 
-test("an undefined keyspace beside a name causes a warning", () => {
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
-  expect(toSelection({ keyspaces: ["shop", unset] }).keyspaces).toContain("shop");
-  expect(warn).toHaveBeenCalledWith(expect.stringContaining("undefined"), "TitanOptionWarning");
+test("an undefined keyspace beside a name is refused", () => {
+  expect(() => toSelection({ keyspaces: ["shop", unset] })).toThrow("is undefined");
 });
 
 test("a saved selection with an undefined keyspace still selects the others", () => {
   const all = [{ name: "default" }, { name: "shop" }] as never;
   const saved = JSON.parse(JSON.stringify({ keyspaces: ["shop", unset], prefix: "" }));
   expect(selectKeyspaces(all, saved, "cluster")).toEqual([{ name: "shop" }]);
+  expect(namedOnly(saved)).toEqual(toSelection({ keyspaces: ["shop"] }));
 });

@@ -1,7 +1,6 @@
 /** What the functions of `@titan/client/backup` take and return. */
 
 import { boundToBytes } from "@titan/kv-common";
-import { warnOnce } from "@titan/platform/portable-checks";
 import { mismatch } from "./errors.js";
 import type { InDoubt } from "./in-doubt.js";
 import type { BackupKeyspace, BackupManifest, BackupPlan } from "./manifest.js";
@@ -105,6 +104,11 @@ export interface RestoreOptions extends TransferOptions {
    * @default false
    */
   readonly force?: boolean | undefined;
+  /**
+   * Allows changes to collections that already have data, and to existing queues. Call each
+   * collection's `rebuild()` afterwards. A queue's finished jobs can run again. @default false
+   */
+  readonly bypassCollections?: boolean | undefined;
   /** Restores one keyspace under this name, into a cluster that may be in use. @default its own */
   readonly into?: string | undefined;
   /** Makes all checks and counts the changes, but writes nothing. @default false */
@@ -217,7 +221,14 @@ function checkKeyspaces(keyspaces: unknown): void {
   if (!Array.isArray(keyspaces) || keyspaces.every((name) => name === undefined)) {
     throw new TypeError("keyspaces must be a list of at least one name");
   }
-  if (keyspaces.includes(undefined)) warnOnce("an item of keyspaces is undefined, and is ignored");
+  if (keyspaces.includes(undefined)) {
+    throw new TypeError("an item of keyspaces is undefined; name that keyspace, or leave it out");
+  }
+}
+
+/** Removes the `null` that releases up to 0.8.0 saved for an `undefined` item of `keyspaces`. */
+export function namedOnly({ keyspaces, prefix }: Selection): Selection {
+  return { keyspaces: keyspaces?.filter((name) => name !== null) ?? null, prefix };
 }
 
 export function isEverything({ keyspaces, prefix }: Selection): boolean {

@@ -29,7 +29,7 @@ import {
   type RestorePlan,
   RestoreTarget,
 } from "./restore-target.js";
-import { RestoredCollections } from "./restored-collections.js";
+import { RestoredCollections, selectsPart } from "./restored-collections.js";
 import {
   BATCH,
   BATCHES_IN_FLIGHT,
@@ -69,7 +69,9 @@ export async function restoreIntoEmpty(
   const isSameBase = (saved?.baseId ?? manifest.id) === manifest.id;
   const resumed = isSameBase ? saved : { ...NO_PROGRESS, fence: saved?.fence };
   const job = { calls, source, plan, target, options, cluster, pipeline, resumed };
-  const collections = new RestoredCollections(calls);
+  // The run that saved a checkpoint has passed this check, and has written keys since.
+  const isBypassed = options.bypassCollections === true || saved !== undefined;
+  const collections = new RestoredCollections(calls, isBypassed);
   const { access, scope, planned } = await prepare(job, collections);
   return pipeline.run(
     planned,
@@ -90,15 +92,13 @@ async function prepare(job: Job, collections: RestoredCollections) {
   const mayExist = resumed === undefined ? 0 : BATCHES_PER_CHECKPOINT + BATCHES_IN_FLIGHT.most;
   const [expected, filled] = [{ ...(resumed ?? NO_PROGRESS) }, new Set<string>()];
   // The range is empty, so only a prefix that selects part of a collection can meet an existing one.
-  const present = plan.prefix.subarray(0, -1).includes("#")
-    ? await currentKeyspaces(calls, plan.keyspaces)
-    : [];
+  const present = selectsPart(plan.prefix) ? await currentKeyspaces(calls, plan.keyspaces) : [];
   async function* preview(): AsyncGenerator<PlannedWrites> {
     for await (const batch of batches(job, expected)) {
       filled.add(batch.keyspace);
       if (present.some(({ name }) => name === batch.keyspace)) {
         for (const { key, value } of batch.entries)
-          await collections.note(batch.keyspace, key, value);
+          await collections.in(batch.keyspace).note(key, value);
       }
       yield batch;
       await report(job, "verify", expected);
@@ -108,6 +108,7 @@ async function prepare(job: Job, collections: RestoredCollections) {
     ...cluster,
     spaceCheck: options.spaceCheck,
   });
+  collections.check();
   const scope = plan.keyspaces.filter(({ name }) => filled.has(name));
   if (resumed?.fence && (await SteppedWriter.highestRun(calls, scope)) > resumed.fence.run)
     throw target.superseded();

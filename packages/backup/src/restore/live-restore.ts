@@ -40,7 +40,7 @@ import {
   newestKeyspace,
   unreachableHolder,
 } from "./restore-target.js";
-import { RestoredCollections } from "./restored-collections.js";
+import { RestoredCollections, selectsPart } from "./restored-collections.js";
 import { bytesOf, type KeyChanges, type SteppedWriter } from "./stepped-writer.js";
 
 type Action = Differences["keys"][number]["action"];
@@ -76,7 +76,7 @@ export async function restoreLive(
   const { keyspaces } = await calls.read("listKeyspaces", {});
   const targets = await targetsOf(calls, keyspaces, chosen, options, status);
   const [replaces, ttl] = [options.existing === "replace", options.ttl ?? "deadline"];
-  const collections = new RestoredCollections(calls);
+  const collections = new RestoredCollections(calls, options.bypassCollections === true);
   const job = {
     calls,
     source,
@@ -94,6 +94,8 @@ export async function restoreLive(
   const limits = { ...cluster, quotas: [], spaceCheck };
   warnings.push(...(await checkLimits(plan(job, planned, growths), 0, limits)));
   if (!options.force) checkDeletes(growths, planned);
+  if (options.resume) await collections.admitUnfinished(job);
+  collections.check();
   const deletesFirst = checkQuotas(growths, quotas);
   const needed = { ...job, targets: targets.filter((one) => isNeeded(job, one, growths)) };
   warnings.push(...originWarnings(needed, status), ...planWarnings(needed, planned, quotas));
@@ -109,7 +111,7 @@ export async function restoreLive(
       await pipeline.raiseRevisions();
     // Marks collections for an index rebuild. Replacing whole collections needs no marks: it leaves
     // no stale entries, and would delete the marks again.
-    if (!replaces || chosen.prefix.subarray(0, -1).includes("#")) await collections.mark();
+    if (!replaces || selectsPart(chosen.prefix)) await collections.mark();
     const counts = await write(needed, writer, planned, deletesFirst);
     if (counts.locks > planned.locks) await pipeline.warn(locksWarning(counts));
     return outcomeOf(counts);
@@ -253,7 +255,10 @@ async function* plan(
     const growth = growths.get(keyspace) ?? { ...none, isBackedUp: false };
     growths.set(keyspace, growth);
     const exists = job.targets.some((target) => target.name === keyspace && target.exists);
+    const guard = exists ? job.collections.in(keyspace) : undefined;
     for (const { action, wanted, liveBytes } of keys) {
+      const value = wanted.values[0]?.value;
+      if (action === "kept" || action === "unchanged") await guard?.noteKept(wanted.key, value);
       counts[action] += 1;
       growth.isBackedUp ||= wanted.values.length > 0;
       progress.keys += 1;
@@ -265,7 +270,7 @@ async function* plan(
         growth.puts.keys += Number(action === "created");
         growth.puts.bytes += bytesOf(wanted) - liveBytes;
       } else continue;
-      if (exists) await job.collections.note(keyspace, wanted.key, wanted.values[0]?.value);
+      await guard?.note(wanted.key, value);
       if (onChange !== undefined) await onChange({ action, keyspace, key: wanted.key });
     }
     for (const kind of PUTS) {

@@ -35,6 +35,7 @@ const OPTIONS = {
   onMoment: true,
   existing: true,
   force: true,
+  bypassCollections: true,
   into: true,
   dryRun: true,
   onChange: true,
@@ -93,7 +94,7 @@ function checkRestoreOptions(options: RestoreOptions): void {
   if (![undefined, "keep", "replace"].includes(options.existing)) {
     throw new TypeError('existing must be "keep" or "replace"');
   }
-  checkBooleans(options, ["spaceCheck", "dryRun", "acceptInDoubt", "force"]);
+  checkBooleans(options, ["spaceCheck", "dryRun", "acceptInDoubt", "force", "bypassCollections"]);
   checkMinToken(options.minToken);
   if (at !== undefined && (typeof at === "string" || !(new Date(at).getTime() > 0))) {
     throw new TypeError("at must be a valid Date, or milliseconds since the Unix epoch");

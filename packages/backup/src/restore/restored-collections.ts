@@ -1,30 +1,63 @@
-/** Tracks the collections that a restore writes into, because their indexes then need a rebuild. */
+/** Keeps a restore out of the collections and queues that its target already has. */
 
-import { LiveCollections } from "@titan/kv-common/import";
+import { CollectionGuard } from "@titan/kv-common/import";
 import type { ClusterCalls } from "../model/cluster-calls.js";
+import { BackupError } from "../model/errors.js";
+import { type Comparison, differences } from "./live-comparison.js";
+
+/** Whether a prefix can select only some keys of a collection or a queue. */
+export function selectsPart(prefix: Buffer): boolean {
+  return prefix.subarray(0, -1).includes("#");
+}
 
 export class RestoredCollections {
   readonly #calls: ClusterCalls;
-  readonly #byKeyspace = new Map<string, LiveCollections>();
-  readonly #marks: { keyspace: string; key: Buffer }[] = [];
+  readonly #isBypassed: boolean;
+  readonly #guards = new Map<string, CollectionGuard>();
 
-  constructor(calls: ClusterCalls) {
+  constructor(calls: ClusterCalls, isBypassed: boolean) {
     this.#calls = calls;
+    this.#isBypassed = isBypassed;
   }
 
-  /** Call it for each key that is to change, before anything is written. */
-  async note(keyspace: string, key: Uint8Array, value?: Uint8Array): Promise<void> {
+  /** The guard of a keyspace, which has to note each key that is to change before any is written. */
+  in(keyspace: string): CollectionGuard {
     const { connection, options } = this.#calls;
-    const live =
-      this.#byKeyspace.get(keyspace) ??
-      new LiveCollections((range) => connection.keys(keyspace, { ...options, ...range }));
-    this.#byKeyspace.set(keyspace, live);
-    const mark = await live.note(key, value);
-    if (mark !== undefined) this.#marks.push({ keyspace, key: mark });
+    const guard =
+      this.#guards.get(keyspace) ??
+      new CollectionGuard(
+        (range) => connection.entries(keyspace, { ...options, ...range }),
+        this.#isBypassed,
+      );
+    this.#guards.set(keyspace, guard);
+    return guard;
+  }
+
+  /**
+   * Admits the collections that hold nothing but keys of the backup, as after an interrupted
+   * restore. Completing one makes it equal to the backup, so its indexes are right.
+   */
+  async admitUnfinished(comparison: Comparison): Promise<void> {
+    if (this.#refusals().length === 0 || selectsPart(comparison.prefix)) return;
+    const changed = new RestoredCollections(this.#calls, false);
+    for await (const { keyspace, keys } of differences({ ...comparison, replaces: true })) {
+      for (const { action, wanted } of keys) {
+        if (action !== "overwritten" && action !== "deleted") continue;
+        await changed.in(keyspace).note(wanted.key);
+      }
+    }
+    for (const [keyspace, guard] of this.#guards) guard.admitUnlessIn(changed.in(keyspace));
+  }
+
+  /** @throws BackupError `BACKUP_NOT_EMPTY` */
+  check(): void {
+    const [refusal] = this.#refusals();
+    if (refusal === undefined) return;
+    throw new BackupError("BACKUP_NOT_EMPTY", `${refusal} (in a program: bypassCollections: true)`);
   }
 
   get warnings(): string[] {
-    return [...this.#byKeyspace].flatMap(([name, live]) => live.warnings(` in keyspace "${name}"`));
+    return [...this.#guards].flatMap(([name, guard]) => guard.warnings(inKeyspace(name)));
   }
 
   /**
@@ -32,9 +65,19 @@ export class RestoredCollections {
    * continues, and the user still gets the warning.
    */
   async mark(): Promise<void> {
-    for (const mark of this.#marks) {
-      const request = { ...mark, value: Buffer.alloc(0), ttlMs: 0, writeId: undefined };
-      await this.#calls.write("put", request).catch(() => undefined);
+    for (const [keyspace, { marks }] of this.#guards) {
+      for (const key of marks) {
+        const request = { keyspace, key, value: Buffer.alloc(0), ttlMs: 0, writeId: undefined };
+        await this.#calls.write("put", request).catch(() => undefined);
+      }
     }
   }
+
+  #refusals(): string[] {
+    return [...this.#guards].flatMap(([name, guard]) => guard.refusal(inKeyspace(name)) ?? []);
+  }
+}
+
+function inKeyspace(name: string): string {
+  return ` in keyspace "${name}"`;
 }

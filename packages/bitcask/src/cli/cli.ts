@@ -3,7 +3,12 @@
  * open.
  */
 
-import { type EntryReader, formatEntryLine, MAX_RECORD_LENGTH } from "@titan/kv-common/import";
+import {
+  type EntryReader,
+  formatEntryLine,
+  type ImportTarget,
+  MAX_RECORD_LENGTH,
+} from "@titan/kv-common/import";
 import { createEntryReader } from "@titan/kv-common/import-reader";
 import { escapeControls, reasonOf, SystemClock } from "@titan/platform";
 import { Bitcask } from "../api/bitcask.js";
@@ -35,7 +40,6 @@ export async function runCli(argv: readonly string[], ports: CliPorts): Promise<
     const line = parseCommandLine(argv);
     const command = COMMANDS[line.command];
     if (!line.isHelp && command !== undefined) {
-      warn(line.warnings, ports);
       return await command(line, ports).catch((error: unknown) => {
         throw line.command === "load" ? withAdvice(error) : error;
       });
@@ -73,7 +77,11 @@ const OUTPUT_CHARACTERS = 64 * 1024;
 type Command = (line: CommandLine, ports: CliPorts) => Promise<ExitCode>;
 
 /** The maximum limits, since the command does not know which limits the application uses. */
-const LIMITS: BitcaskOptions = { maxKeyBytes: MAX_KEY_BYTES, maxValueBytes: 1024 * 1024 * 1024 };
+const LIMITS: BitcaskOptions = {
+  maxKeyBytes: MAX_KEY_BYTES,
+  maxValueBytes: 1024 * 1024 * 1024,
+  maxBatchBytes: 1536 * 1024 * 1024,
+};
 
 const COMMANDS: Readonly<Record<string, Command>> = {
   async stat(line, ports) {
@@ -134,10 +142,8 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   },
 
   async load(line, ports) {
-    const file = line.arguments[1] ?? "-";
-    const source = file === "-" ? ports.stdin : ports.openInput(file);
     const reader = createEntryReader(line.input);
-    const { expired, ...result } = await loadEntries(line, ports, reader, source).finally(() =>
+    const { expired, ...result } = await loadEntries(line, ports, reader).finally(() =>
       warn(reader.warnings, ports),
     );
     const { origin } = reader;
@@ -207,28 +213,31 @@ async function loadEntries(
   line: CommandLine,
   ports: CliPorts,
   reader: EntryReader,
-  source: AsyncIterable<Uint8Array>,
 ): Promise<LoadResult> {
+  const file = line.arguments[1] ?? "-";
+  const source = (): AsyncIterable<Uint8Array> =>
+    file === "-" ? ports.stdin : ports.openInput(file);
   const clock = ports.store?.clock ?? new SystemClock();
   const options = { batchEntries: line.batchLines, clock, showStatus: ports.showStatus };
-  if (!line.isDryRun)
-    return withWriter(line, ports, (db) => load(db, reader.read(source, db), options));
-  // A dry run also finds a missing store or an invalid key file.
-  const readOnly = { ...(await storeOptions(line, ports)), createIfMissing: false, readOnly: true };
-  const open = (): Promise<Bitcask> =>
-    Bitcask.open(directoryOf(line), readOnly).finally(() => line.index && ports.showStatus?.(""));
-  if (!line.mayCreate) await (await open()).close();
-  // The store stays open only if the input has keys of a collection or a queue.
-  let opening: Promise<Bitcask | undefined> | undefined;
-  async function* keys(range: { prefix: Buffer; limit: 1 }): AsyncGenerator<Uint8Array> {
-    opening ??= open().catch(() => undefined);
-    yield* (await opening)?.keys(range) ?? [];
+  const check = (checker: EntryReader, db?: ImportTarget): Promise<LoadResult> => {
+    const target = db && { entries: db.entries.bind(db) };
+    return load(undefined, checker.read(source(), target), options);
+  };
+  if (!line.isDryRun) {
+    return withWriter(line, ports, async (db) => {
+      // A file is checked whole first, so that a refusal leaves the store as it was.
+      if (file !== "-" && (await ports.isRereadable?.(file))) {
+        await check(createEntryReader(line.input), db);
+      }
+      return load(db, reader.read(source(), db), options);
+    });
   }
-  try {
-    return await load(undefined, reader.read(source, { keys }), options);
-  } finally {
-    await (await opening)?.close();
-  }
+  const existing = { ...line, mayCreate: false };
+  return withStore(existing, ports, "read", (db) => check(reader, db)).catch((error: unknown) => {
+    const isNew = line.mayCreate && isBitcaskError(error) && error.code === "BITCASK_NOT_FOUND";
+    if (!isNew) throw error;
+    return check(reader);
+  });
 }
 
 /** A pipe or file gets the text unchanged, because programs compare and search those bytes. */
@@ -258,7 +267,7 @@ function isShared(error: unknown, line: CommandLine, ports: CliPorts): boolean {
 async function withWriter<T>(
   line: CommandLine,
   ports: CliPorts,
-  work: (db: Pick<Bitcask, "batch" | "merge" | "keys" | "put">) => Promise<T>,
+  work: (db: Pick<Bitcask, "batch" | "merge"> & ImportTarget) => Promise<T>,
 ): Promise<T> {
   if (ports.store?.fileSystem !== undefined) return withStore(line, ports, "write", work);
   const opening = openAsGuest(directoryOf(line), await storeOptions(line, ports));

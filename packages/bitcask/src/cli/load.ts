@@ -65,6 +65,9 @@ export async function load(
     for await (const entry of entries) {
       const { key, value, ttlMs, expiresAtMs } = entry;
       checkKey(entry);
+      if (ttlMs !== undefined && !Number.isSafeInteger(Math.ceil(clock.wallMs()) + ttlMs)) {
+        throw new InputError('"ttlMs" is too large; omit it for a key that never expires', entry);
+      }
       last = entry;
       if (expiresAtMs === undefined || expiresAtMs > clock.wallMs()) {
         result.entries += 1;

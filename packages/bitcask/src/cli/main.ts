@@ -1,5 +1,6 @@
 /** The entry point of the `bitcask` command: connects it to the process. */
 import { createReadStream } from "node:fs";
+import { stat } from "node:fs/promises";
 import { runCli } from "./cli.js";
 import { writeNewFile } from "./new-file.js";
 import { OutputClosed } from "./ports.js";
@@ -29,6 +30,12 @@ async function* openInput(path: string): AsyncGenerator<Uint8Array, void, undefi
   yield* createReadStream(path) as AsyncIterable<Buffer>;
 }
 
+/** On some systems, all readers of /dev/stdin or /dev/fd/N share one position in the file. */
+async function isRereadable(path: string): Promise<boolean> {
+  if (/^\/dev\/(stdin$|fd\/)/.test(path)) return false;
+  return (await stat(path).catch(() => undefined))?.isFile() === true;
+}
+
 function showStatus(text: string): void {
   process.stderr.write(`\r\u001b[K${text}`);
 }
@@ -40,6 +47,7 @@ const ports = {
   writeError: (text: string) => void process.stderr.write(text),
   showStatus: process.stderr.isTTY && process.env["TERM"] !== "dumb" ? showStatus : undefined,
   openInput,
+  isRereadable,
   writeFile: writeNewFile,
   environment: process.env,
 };

@@ -16,6 +16,8 @@ export interface CliPorts {
   /** Replaces the progress line; `""` removes it. Absent without a terminal. */
   readonly showStatus?: ((text: string) => void) | undefined;
   readonly openInput: (path: string) => AsyncIterable<Uint8Array>;
+  /** Whether `openInput` can read the path twice, unlike a pipe. @default never */
+  readonly isRereadable?: ((path: string) => Promise<boolean>) | undefined;
   /** Writes all of `chunks` to a new file, synced; the file appears only when it is complete. */
   readonly writeFile: (path: string, chunks: AsyncIterable<Uint8Array>) => Promise<void>;
   /** The environment variables of the process. */

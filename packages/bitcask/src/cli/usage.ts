@@ -17,10 +17,13 @@ export const HELP: string = `Usage: bitcask <command> <directory> [arguments] [-
       --prefix TEXT        only keys with this prefix
       --limit N            at most N entries
   load DIR [FILE]          load FILE or standard input: JSON lines, an array, an object, CSV,
-                           TSV, or an export of etcd or Consul; also compressed with gzip
+                           TSV or an export of etcd; also compressed with gzip. An export of
+                           Consul needs --format consul. FILE is checked before the first write
       --create             create the store if it does not exist
       --batch N            entries per atomic batch, 1 to 100000 (default 1000)
       --dry-run            check the input, write nothing
+      --bypass-collections write into existing collections and queues; then call rebuild()
+      --accept-loss        only warn of what cannot be stored, such as leases or siblings
       --format NAME        ${IMPORT_FORMATS.join(", ")}
                            (default: detected)
       --encoding NAME      the character encoding, such as windows-1252
@@ -76,8 +79,6 @@ export interface CommandLine {
   readonly keyFiles: readonly string[];
   readonly isDryRun: boolean;
   readonly input: ImportOptions;
-  /** Options that are accepted but have no effect. */
-  readonly warnings: readonly string[];
 }
 
 const LOAD_OPTIONS = {
@@ -85,6 +86,8 @@ const LOAD_OPTIONS = {
   batch: { type: "string" },
   create: { type: "boolean" },
   "dry-run": { type: "boolean" },
+  "bypass-collections": { type: "boolean" },
+  "accept-loss": { type: "boolean" },
   format: { type: "string" },
   encoding: { type: "string" },
   "key-field": { type: "string" },
@@ -140,6 +143,7 @@ export function parseCommandLine(argv: readonly string[]): CommandLine {
   const { values } = parsed;
   const isHelp = values.help === true || command === "help";
   if (!isHelp) check(command, rest, Object.keys(values));
+  if (!isHelp) checkEffects(parsed);
   // A URL would become a directory named "s3:".
   if (!isHelp && rest.some((path) => /^(s3|gs|az|https?):\/\//i.test(path))) {
     throw new UsageError(
@@ -161,7 +165,6 @@ export function parseCommandLine(argv: readonly string[]): CommandLine {
     keyFiles: values["key-file"] ?? [],
     isDryRun: values["dry-run"] === true,
     input: importOptions(parsed),
-    warnings: warningsOf(parsed),
   };
 }
 
@@ -177,6 +180,8 @@ function importOptions({ values }: ReturnType<typeof parse>): ImportOptions {
     wholeRecord: values["whole-record"],
     columns: values.columns?.split(","),
     delimiter: values.delimiter,
+    acceptLoss: values["accept-loss"],
+    bypassCollections: values["bypass-collections"],
     quotes: values["no-quotes"] !== true,
     keyEncoding: choice("key-encoding", values["key-encoding"], encodings) ?? both,
     valueEncoding: choice("value-encoding", values["value-encoding"], encodings) ?? both,
@@ -198,29 +203,25 @@ function choice<Name extends string>(
   throw new UsageError(`--${option} must be one of ${names.join(", ")}: ${text}`);
 }
 
-function warningsOf({ values, positionals, tokens }: ReturnType<typeof parse>): string[] {
+/** Refuses an option that would have no effect. */
+function checkEffects({ values, positionals, tokens }: ReturnType<typeof parse>): void {
   const [command, , file = "-"] = positionals;
   const names = tokens.flatMap((token) =>
     token.kind === "option" && token.value !== undefined ? [token.name] : [],
   );
-  const repeated = names.filter(
-    (name, index) => name !== "key-file" && names.indexOf(name) < index,
-  );
-  const warnings = [...new Set(repeated)].map(
-    (name) => `--${name} is given more than once; the last value is used`,
-  );
+  const repeated = names.find((name, index) => name !== "key-file" && names.indexOf(name) < index);
+  if (repeated !== undefined) throw new UsageError(`--${repeated} is given more than once`);
   if (command === "restore" && values["key-file"] !== undefined) {
-    warnings.push(
-      "--key-file has no effect on restore: files are encrypted as in the backup, if at all",
+    throw new UsageError(
+      "restore takes no --key-file: files are encrypted as in the backup, if at all; to change that, run merge with the key afterwards",
     );
   }
   if (values["index-memory"] !== undefined && (command === "verify" || values.index === "memory")) {
-    warnings.push("--index-memory has no effect on verify or on a memory index");
+    throw new UsageError("--index-memory has no effect on verify or on a memory index; omit it");
   }
   if (command === "backup" && file === "-" && values.json) {
-    warnings.push("--json has no effect when the backup goes to standard output");
+    throw new UsageError("--json needs a FILE, since the backup would go to standard output");
   }
-  return warnings;
 }
 
 function parse(argv: readonly string[]) {

@@ -139,16 +139,17 @@ describe("the bitcask command", () => {
     expect(empty.errors).toContain("BITCASK_KEY_EMPTY");
   });
 
-  test("counts expired entries, and touches no file in a dry run", async () => {
+  test("counts expired entries, and creates nothing in a dry run", async () => {
     const machine = portsOver(new MemoryDisk());
     const input = '[{"key":"61","value":"62"},{"key":"63","value":"","expiresAtMs":1}]';
     const argv = ["load", DIRECTORY, "--create", "--hex"];
     const dry = await run(machine, [...argv, "--dry-run"], input);
     expect(dry.output).toBe("2 entries checked; nothing was written; skipped 1 that had expired\n");
-    expect(machine.fileSystem.operationCount).toBe(0);
-    expect(await run(machine, [...argv, "--batch", "1", "--batch", "2"], input)).toMatchObject({
+    expect(machine.fileSystem.paths()).toEqual([]);
+    expect(await machine.fileSystem.stat(DIRECTORY)).toBeUndefined();
+    expect(await run(machine, [...argv, "--batch", "2"], input)).toMatchObject({
       output: "1 entries in 1 batches; skipped 1 that had expired\n",
-      errors: "bitcask: warning: --batch is given more than once; the last value is used\n",
+      errors: "",
     });
     expect((await run(machine, ["dump", DIRECTORY])).output).toBe('{"key":"a","value":"b"}\n');
   });
@@ -250,6 +251,10 @@ describe("the bitcask command", () => {
       ["dump", DIRECTORY, "--limit", "-1"],
       ["dump", DIRECTORY, "--limit", "x"],
       ["load", DIRECTORY, "--batch", "0"],
+      ["load", DIRECTORY, "--batch", "1", "--batch", "2"],
+      ["restore", "-", DIRECTORY, "--key-file", "key"],
+      ["verify", DIRECTORY, "--index-memory", "8MiB"],
+      ["backup", DIRECTORY, "--json"],
       ["load", DIRECTORY, "--format", "xml"],
       ["load", DIRECTORY, "--index-memory", "64MB"],
       ["load", DIRECTORY, "--encoding", "ansi"],
@@ -352,24 +357,39 @@ describe("the bitcask command", () => {
 test.each([
   ["{shop}mails", "{shop}mails~queue"],
   ["mails", "mails~queue{mails}"],
-])(
-  "loading jobs into the existing queue %s warns of duplicates, even in a dry run",
-  async (name, root) => {
-    const keys = [
-      `${root}#format`,
-      `${root}#job#${"0".repeat(15)}#${"a".repeat(32)}#0000#00000000`,
-    ];
-    const stdin = keys.map((key) => JSON.stringify({ key, value: "1" })).join("\n");
-    const machine = portsOver(new MemoryDisk());
-    const warnings = async (...flags: string[]) =>
-      (await run(machine, ["load", DIRECTORY, "--create", ...flags], stdin)).errors;
-    expect([await warnings("--dry-run"), await warnings()]).toEqual(["", ""]);
-    for (const text of [await warnings("--dry-run"), await warnings()]) {
-      expect(text).toContain(`duplicate waiting ones: "${name}"`);
-      expect(text).toContain("--prefix 'NAME#'");
-    }
-  },
-);
+])("loading jobs into the existing queue %s is refused, even in a dry run", async (name, root) => {
+  const keys = [`${root}#format`, `${root}#job#${"0".repeat(15)}#${"a".repeat(32)}#0000#00000000`];
+  const stdin = keys.map((key) => JSON.stringify({ key, value: "1" })).join("\n");
+  const machine = portsOver(new MemoryDisk());
+  const warnings = async (...flags: string[]) =>
+    (await run(machine, ["load", DIRECTORY, "--create", ...flags], stdin)).errors;
+  expect([await warnings("--dry-run"), await warnings()]).toEqual(["", ""]);
+  for (const text of [await warnings("--dry-run"), await warnings()]) {
+    expect(text).toContain(`line 1: the queue "${name}" already exists`);
+    expect(text).toContain("--bypass-collections");
+  }
+  expect(await warnings("--bypass-collections")).toContain(`twice, in the queue "${name}"`);
+});
+
+test.each([
+  ['{"key":"users#r#n:a1","value":"old"}', /line 2: the collection "users".*rebuild\(\)/],
+  ['{"key":"k","value":"","ttlMs":9007199254740991}', /line 2: "ttlMs" is too large/],
+])("a file with %s is refused before its first batch, as in a dry run", async (line, message) => {
+  const machine = portsOver(new MemoryDisk());
+  const stored = '{"key":"users#r#n:a1","value":"new"}\n';
+  await run(machine, ["load", DIRECTORY, "--create"], stored);
+  const file = {
+    isRereadable: async () => true,
+    async *openInput() {
+      yield Buffer.from(`{"key":"a","value":"1"}\n${line}\n`);
+    },
+  };
+  for (const flag of ["--dry-run", "--batch=1"]) {
+    const refused = await run(machine, ["load", DIRECTORY, "file", flag], "", file);
+    expect(refused).toMatchObject({ code: 1, errors: expect.stringMatching(message) });
+  }
+  expect((await run(machine, ["dump", DIRECTORY])).output).toBe(stored);
+});
 
 test("an encryption key passed in place of its file name is not printed", async () => {
   const key = "5e".repeat(32);

@@ -20,7 +20,7 @@ test.each([1, 2, 100])(
       [live("siblings"), { ...expired("siblings"), sibling: true }],
     ].flat();
     const file = Buffer.from(lines.map((line) => JSON.stringify(line)).join("\n"));
-    const entries = createEntryReader({}).read(Readable.from([file]));
+    const entries = createEntryReader({ acceptLoss: true }).read(Readable.from([file]));
 
     const result = await load(db, entries, { batchEntries, clock: new SystemClock() });
 

@@ -34,7 +34,18 @@ test.each<[string, string, ImportOptions?]>([
   ['{"key":"a","value":"b"}', "key,a,value,b", { format: "object" }],
   ['{"id":7,"n":1.0}', '7,{"id":7,"n":1.0}', { keyField: "id", wholeRecord: true }],
   ['[{"key":"a","flags":0,"value":"abcd"}]', "a,abcd", { valueField: "value" }],
-  ['[{"LockIndex":0,"Key":"dir/","Flags":0,"Value":null}]', "dir/,"],
+  ['[{"LockIndex":0,"Key":"dir/","Flags":0,"Value":null}]', "dir/,", { format: "consul" }],
+  ['{"key":"YQ==","mod_revision":2,"value":"Yg=="}', "a,b", { format: "etcd" }],
+  ['{"key":"a","colour":{"hex":"336633"}}', 'a,{"hex":"336633"}', { valueField: "colour" }],
+  [
+    '{"name":"a","value":{"base64":"YQ=="}}',
+    'a,{"base64":"YQ=="}',
+    { keyField: "name", valueField: "value" },
+  ],
+  ['name,"Price\n(EUR)",id\r\ntea,3,a', "a,3", { keyField: "id", valueField: "Price (EUR)" }],
+  ['"Price\r\n(EUR)";id\n3;a', "a,3", { keyField: "id", valueField: "Price (EUR)" }],
+  ['"A list of\nkey,value\npairs"\nkey,value\na,1', "a,1"],
+  ['"Notes\nkey;value\nend",x\nkey,value\na,1', "a,1"],
   ['{"kvs":[{"key":"YQ==","mod_revision":"2","value":"Yg=="}],"count":"1"}', "a,b"],
   ['{"id":1,"ID":2,"_id":3,"v":4}', "1,4", { keyField: "id", valueField: "v" }],
   ['{"header":{"revision":1}}', ""],
@@ -53,7 +64,23 @@ test("the import reader decodes an explicitly named encoding", async () => {
   expect(pairs).toEqual([["é", "€"]]);
 });
 
-test.each<[RegExp, string | Buffer]>([
+test.each<[RegExp, string | Buffer, ImportOptions?]>([
+  [/no field "flags".*--format consul/, '[{"key":"a","flags":0,"value":"abcd"}]'],
+  [/no field "mod_revision".*--format etcd/, '{"key":"abcd","value":"abcd","mod_revision":1}'],
+  [/"value" is missing/, '[{"key":"a","flags":0}]', { format: "consul" }],
+  [/bytes or JSON; add --value-field/, '{"id":"a","value":{"hex":"61"}}', { keyField: "id" }],
+  [
+    /bytes or JSON; omit --value-field/,
+    '{"key":"a","value":{"hex":"61"}}',
+    { valueField: "value" },
+  ],
+  [/the key must be a string/, '{"id":{"hex":"61"}}', { keyField: "id", wholeRecord: true }],
+  [/"value" is given twice/, '{"key":"a","value":"1","value":"2"}'],
+  [/"value" is given twice/, '{"key":"a","value":"1","Value":"2"}'],
+  [/"id" is given twice/, '{"ID":1,"Id":2}', { keyField: "id", wholeRecord: true }],
+  [/not seconds/, '{"key":"a","value":"","expiresAtMs":2000000000}'],
+  [/^line 1: the column "note" would not be imported.*--value-field/, "key,value,note\na,1,x"],
+  [/^line 4: the row has 3 cells/, '"i\nd",value\na,1\nb,1,5', { keyField: "id" }],
   [/^line 1: "key" is missing.*--key-field/, '{"id":1}\n{"id":2}'],
   [/--format object/, '{"name":"a","key":"b"}'],
   [/inside "data"/, '{"data":[{"key":"a","value":"b"}]}'],
@@ -69,20 +96,30 @@ test.each<[RegExp, string | Buffer]>([
   [/spreadsheet/, "PK\x03\x04"],
   [/UTF-16 without a byte order mark.*--encoding/, Buffer.from("key,value\na,1", "utf16le")],
   [/UTF-16 without a byte order mark.*--encoding/, Buffer.from('{"a":1}', "utf16le").swap16()],
-])("the import reader refuses invalid input: %s", async (message, input) => {
-  await expect(read(input)).rejects.toThrow(message);
+])("the import reader refuses invalid input: %s", async (message, input, options) => {
+  await expect(read(input, options)).rejects.toThrow(message);
 });
 
 test.each([
   ['{"a":1,"a":2,"a":3}', "line 1, entry 2 and 1 more: the key occurs earlier"],
-  ['{"key":"a","value":"1","value":"2"}', "given twice"],
   ["", "no entries"],
-  ['{"key":"a","value":"","expiresAtMs":2000000000}', "not seconds"],
-  ['{"key":"YQ==","value":"","mod_revision":1,"lease":7}', "lease is not imported"],
-  ['{"header":{"revision":1},"kvs":[{"key":"YQ==","value":""}],"more":true}', "incomplete"],
-  ['[{"key":"a","flags":42,"value":""}]', '"flags" is not imported'],
 ])("the import reader warns about the input %s", async (input, text) => {
   expect((await read(input)).warnings).toEqual([expect.stringContaining(text)]);
+});
+
+test.each<[string, string, ImportOptions?]>([
+  ['{"key":"YQ==","value":"","lease":7}', "lease is not imported", { format: "etcd" }],
+  ['{"header":{"revision":1},"kvs":[{"key":"YQ==","value":""}],"more":true}', "incomplete"],
+  ['[{"key":"a","flags":42,"value":""}]', '"flags" is not imported', { format: "consul" }],
+  ['{"id":1,"n":1}\n{"id":1,"n":2}', "not unique", { keyField: "id", wholeRecord: true }],
+  ['{"key":"a","value":1}\n{"key":"a","value":2,"sibling":true}', "only the newest sibling"],
+  ['{"key":"a","value":1,"sibling":true}', "does not follow"],
+  ["key,,value\na,,1\nb,x,2", "line 3: column 2 has no heading"],
+  ["key,value,expiresAtMs\na,1,1.8E+12", "may be rounded"],
+])("the loss in %s is refused, unless it is accepted", async (input, text, options) => {
+  await expect(read(input, options)).rejects.toThrow(new RegExp(`${text}.*--accept-loss`));
+  const { warnings } = await read(input, { ...options, acceptLoss: true });
+  expect(warnings).toEqual([expect.stringContaining(text)]);
 });
 
 test.each([
@@ -110,7 +147,11 @@ test.each([
   },
 );
 
-function randomFile(random: SeededRandom): { pairs: Pair[]; bytes: Buffer } {
+function randomFile(random: SeededRandom): {
+  pairs: Pair[];
+  bytes: Buffer;
+  options: ImportOptions;
+} {
   const pick = <Item>(items: readonly Item[]): Item => items[random.nextInt(items.length)] as Item;
   const alphabet = Array.from('a0 "\\{}[],:\n\r\0é😀\uFEFF\uFFFD');
   const text = () => Array.from({ length: random.nextInt(8) }, () => pick(alphabet)).join("");
@@ -124,39 +165,41 @@ function randomFile(random: SeededRandom): { pairs: Pair[]; bytes: Buffer } {
     key: base64(key),
     value: base64(value) || undefined,
   }));
+  const consul = [pairs.map(([key, value]) => ({ key, flags: 0, value: base64(value) }))];
   const values = pick<readonly unknown[]>([
     records,
     [records],
     [pairs],
     [Object.fromEntries(pairs)],
     [{ header: { revision: 1 }, kvs }],
-    [pairs.map(([key, value]) => ({ key, flags: 0, value: base64(value) }))],
+    consul,
   ]);
   const json = values.map((value) => JSON.stringify(value, null, pick([0, 1]))).join("\n");
   const file = pick(["", "\uFEFF", "\n "]) + json.replaceAll("\n", pick(["\n", "\r\n"]));
   const utf16 = () => Buffer.from(file.replace(/^\uFEFF?/, "\uFEFF"), "utf16le");
   const bytes = pick([Buffer.from(file), Buffer.from(file), utf16(), utf16().swap16()]);
-  return { pairs, bytes: random.nextInt(8) === 0 ? gzipSync(bytes) : bytes };
+  const options = values === consul ? ({ format: "consul" } as const) : {};
+  return { pairs, options, bytes: random.nextInt(8) === 0 ? gzipSync(bytes) : bytes };
 }
 
 test(`every format and encoding reads back at any chunk size (seed ${seed})`, async () => {
   const random = new SeededRandom(seed);
   for (let run = 0; run < RUNS; run++) {
-    const { pairs, bytes } = randomFile(random);
-    assert.deepEqual((await read(bytes, {}, 1 + random.nextInt(20))).pairs, pairs);
+    const { pairs, bytes, options } = randomFile(random);
+    assert.deepEqual((await read(bytes, options, 1 + random.nextInt(20))).pairs, pairs);
   }
 });
 
 test(`any bytes give the same entries or InputError at any chunk size (seed ${seed})`, async () => {
   const random = new SeededRandom(seed);
   for (let run = 0; run < RUNS; run++) {
-    const { bytes } = randomFile(random);
+    const { bytes, options } = randomFile(random);
     for (let left = run % 10 === 0 ? bytes.length : 1; left > 0; left--) {
       const other = bytes[random.nextInt(bytes.length + 1)] ?? 0;
       bytes[random.nextInt(bytes.length + 1)] = run % 2 === 0 ? random.nextInt(256) : other;
     }
     const outcome = (size?: number) =>
-      read(bytes, {}, size).catch((error: unknown) => {
+      read(bytes, options, size).catch((error: unknown) => {
         assert.ok(error instanceof InputError, String(error));
         // Corrupt gzip data can fail as text before its checksum is reached.
         return bytes[0] === 0x1f ? "refused" : error.message;

@@ -3,18 +3,22 @@
  * text (`text.ts`), detects its format, and yields its entries. On the way it collects warnings, such
  * as for duplicate keys.
  */
+import { CollectionGuard, type EntryLister } from "./collection-guard.js";
+import { InputError } from "./input-error.js";
 import { jsonEntries } from "./json-entries.js";
 import { KeyMemory } from "./key-memory.js";
-import { LiveCollections } from "./live-collections.js";
 import { type ImportEntry, type ImportOptions, RecordDecoder } from "./records.js";
 import { decodeText, peek } from "./text.js";
 
 /** The store or cluster into which the entries go. */
-interface Target {
-  keys(range: { prefix: Buffer; limit: 1 }): AsyncIterable<unknown>;
+export interface ImportTarget {
+  readonly entries: EntryLister;
   /** Omitted in a dry run. */
   put?(key: Buffer, value: Buffer): Promise<unknown>;
 }
+
+export const SIBLINGS_LOST =
+  "only the newest sibling of each key is kept, except by an import into a quorum keyspace";
 
 const MAX_LEADING_BLANKS = 64 * 1024;
 
@@ -22,7 +26,7 @@ const MAX_LEADING_BLANKS = 64 * 1024;
 export class EntryReader {
   readonly #decoder: RecordDecoder;
   readonly #seen = new KeyMemory();
-  #collections: LiveCollections | undefined;
+  #collections: CollectionGuard | undefined;
   #lastKey: Buffer | undefined;
 
   constructor(options: ImportOptions = {}) {
@@ -34,6 +38,11 @@ export class EntryReader {
     return [...this.#decoder.warnings, ...(this.#collections?.warnings() ?? [])];
   }
 
+  /** Whether the input so far has keys of a collection or a queue. */
+  get hasCollectionKeys(): boolean {
+    return this.#collections?.hasKeys === true;
+  }
+
   /** The product whose export was recognized and decoded, if any. */
   get origin(): "etcd" | "consul" | undefined {
     return this.#decoder.origin;
@@ -41,20 +50,25 @@ export class EntryReader {
 
   /**
    * Yields the entries of `source`, which the caller then writes.
-   * @param target where they go. Before an entry overwrites part of a collection there, the
-   *   collection is marked as unverified; see `live-collections.ts`.
+   * @param target where they go. The first key of a collection or queue that exists there is
+   *   refused; see `collection-guard.ts`.
    * @throws InputError, or what `source` throws
    */
-  async *read(source: AsyncIterable<Uint8Array>, target?: Target): AsyncGenerator<ImportEntry> {
-    const isBatch = this.#decoder.options.isBatch === true;
-    const isWriting = target?.put !== undefined;
-    const collections = target && new LiveCollections((range) => target.keys(range), isWriting);
+  async *read(
+    source: AsyncIterable<Uint8Array>,
+    target?: ImportTarget,
+  ): AsyncGenerator<ImportEntry> {
+    const { isBatch = false, bypassCollections = false } = this.#decoder.options;
+    const collections =
+      target && new CollectionGuard((range) => target.entries(range), bypassCollections);
     this.#collections = collections;
     const decoded = decodeText(source, this.#decoder.options.encoding);
     try {
       for await (const entry of await this.#open(decoded)) {
-        if (!isBatch) this.#remember(entry);
+        this.#remember(entry);
         const mark = await collections?.note(entry.key, entry.value);
+        const refusal = collections?.refusal();
+        if (refusal !== undefined) throw new InputError(refusal, entry);
         // A failure to store the mark is ignored. The user still gets the warning, and if the
         // failure lasts, the write of the entry itself reports it.
         if (mark !== undefined) await target?.put?.(mark, Buffer.alloc(0)).catch(() => undefined);
@@ -83,17 +97,23 @@ export class EntryReader {
 
   #remember(entry: ImportEntry): void {
     const { key } = entry;
-    const isSibling = entry.isSibling === true && this.#lastKey?.equals(key) === true;
+    const decoder = this.#decoder;
+    const previous = this.#lastKey;
     this.#lastKey = key;
-    if (entry.isSibling === true && !isSibling) {
-      this.#decoder.warn(
-        "the sibling does not follow a line with its key, so it replaces the key's values",
-        entry,
-      );
+    if (entry.isSibling === true) {
+      if (previous?.equals(key) !== true) {
+        const loss =
+          "the sibling does not follow a line with its key, so it replaces the key's values";
+        decoder.lose(loss, entry);
+      } else if (decoder.options.handlesSiblings !== true) decoder.lose(SIBLINGS_LOST, entry);
     }
-    if (isSibling && this.#decoder.options.handlesSiblings === true) return;
-    if (this.#seen.has(key)) {
-      this.#decoder.warn("the key occurs earlier in the input; the last value is kept", entry);
-    } else this.#seen.add(key);
+    if (decoder.options.isBatch === true) return;
+    if (!this.#seen.has(key)) this.#seen.add(key);
+    else if (entry.isSibling === true) return;
+    else if (decoder.keyName === "key") {
+      decoder.warn("the key occurs earlier in the input; the last value is kept", entry);
+    } else {
+      decoder.lose("the key field is not unique, so only the last record of a key is kept", entry);
+    }
   }
 }

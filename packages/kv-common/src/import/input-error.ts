@@ -21,6 +21,11 @@ export class InputError extends Error {
   }
 }
 
+/** Refuses an input of which a part cannot be stored. */
+export function lossError(loss: string, position?: Position): InputError {
+  return new InputError(`${loss}; to import it anyway, pass --accept-loss`, position);
+}
+
 /** Quotes the beginning of `text` for a message. */
 export function excerpt(text: string): string {
   return JSON.stringify(text.length > 40 ? `${text.slice(0, 40)}…` : text);

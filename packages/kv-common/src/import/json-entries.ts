@@ -154,7 +154,7 @@ async function* etcdEntries(json: JsonScanner, decoder: RecordDecoder): Entries 
     }
     if (name === "kvs") yield* arrayEntries(json, decoder);
     else if ((await json.value()) === "true" && name === "more") {
-      decoder.warn('the export is incomplete ("more" is true); run etcdctl get without --limit');
+      decoder.lose('the export is incomplete ("more" is true), as after etcdctl get --limit');
     }
   }
 }

@@ -1,7 +1,7 @@
 /** Converts records (JSON objects, or rows of a table) to entries. */
 import { Buffer, isUtf8 } from "node:buffer";
 import { extendedJsonKey } from "./extended-json.js";
-import { excerpt, InputError, type Position, positionText } from "./input-error.js";
+import { excerpt, InputError, lossError, type Position, positionText } from "./input-error.js";
 import { compact, partsOf, unquote } from "./json-scanner.js";
 import { MAX_FIELDS, RecordLimit } from "./record-limit.js";
 
@@ -36,14 +36,18 @@ export interface ImportOptions {
   readonly delimiter?: string | undefined;
   /** Whether `"` encloses the cells of a table. @default true */
   readonly quotes?: boolean | undefined;
+  /** Whether a part of the input that cannot be stored causes a warning instead of an error. */
+  readonly acceptLoss?: boolean | undefined;
+  /** Whether keys may be written into the collections and queues that the target already has. */
+  readonly bypassCollections?: boolean | undefined;
   /**
    * Whether the records are the operations of a batch. They may then be deletes, and neither a
    * repeated key nor a `ttlMs` is worth a warning.
    */
   readonly isBatch?: boolean | undefined;
   /**
-   * Whether the caller handles siblings (concurrent values of one key in a quorum keyspace). If so,
-   * they are not reported as duplicate keys.
+   * Whether the caller handles siblings (concurrent values of one key in a quorum keyspace). If
+   * not, they are a loss.
    */
   readonly handlesSiblings?: boolean | undefined;
   /** The target's limit, so that a record far above it is refused before it is read whole. */
@@ -72,6 +76,8 @@ const FOREIGN_FIELDS = {
   etcd: /^(key|value|(create|mod)revision|version|lease)$/,
   consul: /^(key|value|flags|namespace|partition|session|(lock|create|modify)index)$/,
 };
+/** Fields that suggest an option in an error. A record is never decoded because it has them. */
+const FOREIGN_SIGNS = { etcd: /^(create|mod)revision$/, consul: /^(flags|lockindex)$/ };
 const FIELD_ADVICE = "select fields with --key-field and --value-field or --whole-record";
 const NOTHING = new Uint8Array(0);
 const MAX_WARNINGS = 100;
@@ -84,7 +90,7 @@ export function normalizeName(name: string): string {
   return name
     .trim()
     .toLowerCase()
-    .replaceAll(/(?<=.)[\s_-]/g, "");
+    .replaceAll(/(?<=.)[\s_-]/gs, "");
 }
 
 /**
@@ -121,7 +127,6 @@ export class RecordDecoder {
   /** Appended to errors about fields, if the input could have another format. */
   formatAdvice = "";
   readonly #warnings = new Map<string, { readonly first: Position | undefined; count: number }>();
-  #isFirst = true;
 
   constructor(options: ImportOptions) {
     const { format, keyField, valueField, wholeRecord = false } = options;
@@ -142,6 +147,12 @@ export class RecordDecoder {
     else if (this.#warnings.size < MAX_WARNINGS)
       this.#warnings.set(text, { first: position, count: 1 });
     else this.#warnings.set("further warnings are not shown", { first: undefined, count: 1 });
+  }
+
+  /** Refuses a loss, or counts it as a warning if the user has accepted losses. */
+  lose(text: string, position?: Position): void {
+    if (this.options.acceptLoss !== true) throw lossError(text, position);
+    this.warn(text, position);
   }
 
   get warnings(): string[] {
@@ -178,17 +189,10 @@ export class RecordDecoder {
   }
 
   fromFields(list: readonly Field[], at: Position): ImportEntry {
-    const { format = "json", keyField, valueField, wholeRecord } = this.options;
+    const { valueField, wholeRecord } = this.options;
     const fields = new Map<string, string>();
     for (const [name, json] of list) fields.set(normalizeName(name), json);
-    if (fields.size < list.length) {
-      const exact = [keyField ?? "key", valueField ?? "value"];
-      for (const [name, json] of list)
-        if (exact.includes(name)) fields.set(normalizeName(name), json);
-      this.warn("a field is given twice; the last one with the exact name is preferred", at);
-    }
-    if (this.#isFirst && format === "json" && !this.selectsFields) this.origin ??= originOf(fields);
-    this.#isFirst = false;
+    if (fields.size < list.length) this.#resolveRepeats(list, fields, at);
     if (this.origin !== undefined) return this.#fromExport(this.origin, fields, at);
     const keyJson = fields.get(this.keyName);
     if (wholeRecord) {
@@ -221,20 +225,39 @@ export class RecordDecoder {
     if (ttlMs !== undefined && !this.options.isBatch) {
       this.warn('"ttlMs" counts from now, not from when the file was written', at);
     } else if (expiresAtMs !== undefined && expiresAtMs >= 1e9 && expiresAtMs < 1e11) {
-      this.warn('"expiresAtMs" is before 1974; it takes milliseconds, not seconds', at);
+      throw new InputError('"expiresAtMs" is before 1974; it takes milliseconds, not seconds', at);
     }
     return { line: at.line, item: at.item, key, value, ttlMs, expiresAtMs };
+  }
+
+  /**
+   * Of the fields whose names match one that is read, the only one with the exact name counts,
+   * provided that the others are kept or ignored on purpose.
+   */
+  #resolveRepeats(list: readonly Field[], fields: Map<string, string>, at: Position): void {
+    const { keyField = "key", valueField, wholeRecord } = this.options;
+    const values = wholeRecord ? [] : [valueField ?? "value", "ttlMs", "expiresAtMs"];
+    const readsAll = !wholeRecord && valueField === undefined;
+    for (const wanted of [keyField, ...values, ...(readsAll ? ["type"] : [])]) {
+      const matches = list.filter(([name]) => normalizeName(name) === normalizeName(wanted));
+      if (matches.length < 2) continue;
+      const [exact, another] = matches.filter(([name]) => name === wanted);
+      if (readsAll || exact === undefined || another !== undefined) {
+        throw new InputError(`the field ${excerpt(wanted)} is given twice; remove one`, at);
+      }
+      fields.set(normalizeName(wanted), exact[1]);
+    }
   }
 
   #checkFields(list: readonly Field[], at: Position): void {
     for (const [given, json] of list) {
       const name = normalizeName(given);
       if (name === this.keyName || name === this.valueName) continue;
-      if (name === "type" && json !== "null" && (json[0] !== '"' || unquote(json) !== "put")) {
+      if (name === "type" && typeOf(json) !== "put") {
         throw new InputError(`"type" must be "put", not ${json.slice(0, 40)}`, at);
       }
       if (OWN_FIELDS.includes(name) || (name === "sibling" && json === "true")) continue;
-      const advice = name === "flags" ? `use --format consul, or ${FIELD_ADVICE}` : FIELD_ADVICE;
+      const advice = `${exportAdvice(list)}${FIELD_ADVICE}`;
       const known = `it has key, value, ttlMs and expiresAtMs; ${advice}${this.formatAdvice}`;
       throw new InputError(`a "put" has no field ${excerpt(given)}; ${known}`, at);
     }
@@ -252,15 +275,18 @@ export class RecordDecoder {
     const isSet = (name: string): boolean =>
       !/^"?(0|0\.0|null|default)?"?$/.test(fields.get(name) ?? "");
     for (const name of ["lease", "session"].filter(isSet)) {
-      this.warn(`the ${name} is not imported, so the key outlives it`, at);
+      this.lose(`the ${name} is not imported, so the key outlives it`, at);
     }
     for (const name of ["flags", "namespace", "partition"].filter(isSet)) {
-      this.warn(`the field "${name}" is not imported`, at);
+      this.lose(`the field "${name}" is not imported`, at);
     }
     const key = fields.get("key");
     if (key === undefined) throw new InputError('"key" is missing', at);
     // etcd omits an empty value, and every value with --keys-only. Consul's HTTP API writes null.
-    if (!fields.has("value")) this.warn("the entry has no value; an empty one is used", at);
+    if (!fields.has("value")) {
+      if (origin === "consul") throw new InputError('"value" is missing', at);
+      this.warn("the entry has no value; an empty one is used", at);
+    }
     const value = (fields.get("value") ?? "null").replace(/^null$/, '""');
     return {
       ...at,
@@ -269,7 +295,7 @@ export class RecordDecoder {
     };
   }
 
-  /** Reads the key or the value of a record, where `{"base64":…}` and `{"hex":…}` are bytes. */
+  /** Reads the key or the value of a record. */
   #field(json: string | undefined, role: "key" | "value", at: Position): Buffer {
     if (json === undefined) {
       const name = excerpt(this.options[`${role}Field`] ?? role);
@@ -278,12 +304,30 @@ export class RecordDecoder {
     if (json[0] !== "{") return this.#bytes(json, role, at);
     const [name, text, more] = partsOf(json, 3);
     const tag = name === undefined || more !== undefined ? undefined : unquote(name);
-    if (tag === "base64" || tag === "hex") return this.#bytes(text ?? "", role, at, tag);
+    if ((tag === "base64" || tag === "hex") && this.#takesBytes(role, tag, at)) {
+      return this.#bytes(text ?? "", role, at, tag);
+    }
     const wrapped = role === "key" ? extendedJsonKey(json) : undefined;
     if (wrapped === undefined) return this.#bytes(json, role, at);
     const key = this.#bytes(JSON.stringify(wrapped.text), role, at, wrapped.encoding);
     if (!isUtf8(key)) this.warn("the binary ID is not text, so read its key as bytes", at);
     return key;
+  }
+
+  /**
+   * `{"base64":…}` and `{"hex":…}` are bytes in Titan's own records, and JSON in a field that the
+   * user has selected. A value that could be either is refused.
+   */
+  #takesBytes(role: "key" | "value", tag: string, at: Position): boolean {
+    const hasOwnKey = this.keyName === "key";
+    if (role === "key") return hasOwnKey;
+    if (this.valueName !== "value") return false;
+    const isSelected = this.options.valueField !== undefined;
+    if (hasOwnKey !== isSelected) return hasOwnKey;
+    const advice = isSelected
+      ? "omit --value-field to store bytes, or write the JSON as a string"
+      : 'add --value-field value to store the JSON, or name the key\'s field "key" to store bytes';
+    throw new InputError(`the value {"${tag}":…} could be bytes or JSON; ${advice}`, at);
   }
 
   #bytes(json: string, role: "key" | "value", at: Position, tag?: ByteEncoding): Buffer {
@@ -308,9 +352,15 @@ export class RecordDecoder {
   }
 }
 
-/** A batch takes `type` for the operation, whereas an import skips such a column. */
+/** A batch takes `type` for the operation, unless the value's field is selected. */
 export function typeAdvice(label: string): string {
   return `if ${excerpt(label)} is an ordinary column or field, skip it with --value-field value`;
+}
+
+/** The operation that the JSON of a `type` names, in lower case. */
+function typeOf(json: string): string | undefined {
+  if (json === "null") return "put";
+  return json[0] === '"' ? unquote(json).trim().toLowerCase() : undefined;
 }
 
 /** Checks a record of a batch that has a `type`. */
@@ -321,7 +371,7 @@ function operationType(
   at: Position,
 ): "put" | "delete" {
   const json = fields.get("type") ?? "null";
-  const type = json === "null" ? "put" : json[0] === '"' && unquote(json);
+  const type = typeOf(json);
   const refusal = (reason: string): InputError => {
     const [label = "type"] = list.find(([name]) => normalizeName(name) === "type") ?? [];
     return new InputError(`${reason}; ${typeAdvice(label)}`, at);
@@ -330,15 +380,20 @@ function operationType(
     throw refusal(`"type" must be "put" or "delete", not ${json.slice(0, 40)}`);
   }
   if (type === "put") return type;
-  const [stray] = list.find(([name]) => !["type", keyName].includes(normalizeName(name))) ?? [];
+  // A table that was converted to JSON has its empty cells as "" or null.
+  const isStray = ([name, cell]: Field): boolean =>
+    !["type", keyName].includes(normalizeName(name)) && cell !== "null" && cell !== '""';
+  const [stray] = list.find(isStray) ?? [];
   if (stray === undefined) return type;
   throw refusal(`a "delete" has no field ${excerpt(stray)}; it has type and key`);
 }
 
-function originOf(fields: Fields): "etcd" | "consul" | undefined {
-  if (fields.has("modrevision")) return "etcd";
-  const isConsul = [...fields.keys()].every((name) => FOREIGN_FIELDS.consul.test(name));
-  return isConsul && /^"?\d+(\.0)?"?$/.test(fields.get("flags") ?? "") ? "consul" : undefined;
+function exportAdvice(list: readonly Field[]): string {
+  const [origin] =
+    Object.entries(FOREIGN_SIGNS).find(([, sign]) =>
+      list.some(([name]) => sign.test(normalizeName(name))),
+    ) ?? [];
+  return origin === undefined ? "" : `use --format ${origin} if this is its export, or `;
 }
 
 function milliseconds(json: string | undefined, name: string, at: Position): number | undefined {

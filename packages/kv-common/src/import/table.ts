@@ -7,6 +7,7 @@ import { MAX_FIELDS } from "./record-limit.js";
 import {
   type Field,
   type ImportEntry,
+  type ImportOptions,
   normalizeName,
   type RecordDecoder,
   typeAdvice,
@@ -98,6 +99,50 @@ function firstRow(text: string, dialect: Options): string[] {
   }
 }
 
+/** `relax_quotes` allows an unquoted cell such as 5", but also text after a closing quote. */
+function isMisquoted(cells: readonly string[], raw: string): boolean {
+  return cells.some(
+    (cell) => cell.startsWith('"') && !raw.includes(`"${cell.replaceAll('"', '""')}"`),
+  );
+}
+
+function countLines(cells: readonly string[]): number {
+  return cells.reduce((lines, cell) => lines + countLineBreaks(cell), 1);
+}
+
+/** Finds the header among the first rows, each of which can span several lines. */
+function findHeader(
+  head: string,
+  dialects: readonly Options[],
+  isHeader: (cells: readonly string[]) => boolean,
+): Layout | undefined {
+  const lines = head.split(/(?<=\n|\r(?!\n))/, HEAD_LINES);
+  for (let index = 0; index < lines.length; ) {
+    const title = lines.slice(0, index);
+    const text = head.slice(title.join("").length);
+    // A title need not be valid CSV. If it is not, it ends with its line.
+    let height = 1;
+    for (const dialect of isBlank(lines[index] ?? "") ? [] : dialects) {
+      // If every header cell after the first begins with a space, the file is padded for alignment,
+      // so trim its cells.
+      const cells = firstRow(text, dialect);
+      const trim = cells.length > 1 && cells.slice(1).every((cell) => cell.startsWith(" "));
+      const names = trim ? firstRow(text, { ...dialect, trim }) : cells;
+      if (isHeader(names)) {
+        return { names: names.map((name) => name.trim()), dialect: { ...dialect, trim }, title };
+      }
+      if (!isMisquoted(cells, text)) height = Math.max(height, countLines(cells));
+    }
+    index += height;
+  }
+  return undefined;
+}
+
+/** Whether a column `type` names each row's operation. */
+function hasTypes({ isBatch, wholeRecord, valueField }: ImportOptions): boolean {
+  return isBatch === true && !wholeRecord && valueField === undefined;
+}
+
 function findLayout(head: string, decoder: RecordDecoder): Layout {
   const { options } = decoder;
   const { format, wholeRecord, keyField = "key", valueField = "value" } = options;
@@ -111,8 +156,12 @@ function findLayout(head: string, decoder: RecordDecoder): Layout {
   }));
   const required = wholeRecord ? [keyField] : [keyField, valueField];
   const expected = required.map(excerpt).join(" and ");
-  const isHeader = (cells: readonly string[]): boolean =>
-    required.every((name) => cells.map(normalizeName).includes(normalizeName(name)));
+  // Only a put needs a value, so a list of deletes may lack that column.
+  const headers = hasTypes(options) ? [required, [keyField, "type"]] : [required];
+  const isHeader = (cells: readonly string[]): boolean => {
+    const names = cells.map(normalizeName);
+    return headers.some((header) => header.every((name) => names.includes(normalizeName(name))));
+  };
   const { columns } = options;
   if (columns !== undefined) {
     if (!isHeader(columns)) throw new InputError(`--columns must include ${expected}`);
@@ -123,24 +172,18 @@ function findLayout(head: string, decoder: RecordDecoder): Layout {
     const reason = `${other ? "more than one" : "no"} delimiter gives ${columns.length} columns`;
     throw new InputError(`${reason}; name it with --delimiter`, { line: 1 });
   }
-  const lines = head.split(/(?<=\n|\r(?!\n))/, HEAD_LINES);
-  for (const [index, text] of lines.entries()) {
-    for (const dialect of dialects) {
-      // If every header cell after the first begins with a space, the file is padded for alignment,
-      // so trim its cells.
-      const cells = firstRow(text, dialect);
-      const trim = cells.length > 1 && cells.slice(1).every((cell) => cell.startsWith(" "));
-      const names = trim ? firstRow(text, { ...dialect, trim }) : cells;
-      if (!isHeader(names)) continue;
-      const title = lines.slice(0, index);
-      for (const [above, skipped] of title.entries()) {
-        if (/^(sep=.)?[\s,;|]*$/.test(skipped)) continue;
-        decoder.warn("skipped text above the header", { line: above + 1 });
-      }
-      if (trim) decoder.warn("the header is padded, so spaces around unquoted cells are removed");
-      return { names: names.map((name) => name.trim()), dialect: { ...dialect, trim }, title };
+  const layout = findHeader(head, dialects, isHeader);
+  if (layout !== undefined) {
+    for (const [above, skipped] of layout.title.entries()) {
+      if (/^(sep=.)?[\s,;|]*$/.test(skipped)) continue;
+      decoder.warn("skipped text above the header", { line: above + 1 });
     }
+    if (layout.dialect.trim) {
+      decoder.warn("the header is padded, so spaces around unquoted cells are removed");
+    }
+    return layout;
   }
+  const lines = head.split(/\r\n?|\n/, HEAD_LINES);
   const first = Math.max(
     0,
     lines.findIndex((text) => !isBlank(text)),
@@ -156,30 +199,40 @@ function findLayout(head: string, decoder: RecordDecoder): Layout {
   );
 }
 
+function unknownColumn(label: string, isTyped: boolean): string {
+  const [name, column] = [normalizeName(label), `the column ${excerpt(label)}`];
+  const skip = "skip it with --value-field value";
+  if (/^(p?ttl|expir)/.test(name)) {
+    return `the unit of ${column} is not known; use ttlMs or expiresAtMs, or ${skip}`;
+  }
+  const remedy = isTyped ? 'name it "type"' : "use titan batch";
+  const operations =
+    isTyped || name === "type" ? `if it says put or delete, ${remedy}; otherwise ` : "";
+  return `${column} would not be imported; ${operations}${skip}, or store all columns with --whole-record`;
+}
+
 /** Checks the header, and returns a function that checks a row and picks its fields. */
 function fieldSelector(layout: Layout, decoder: RecordDecoder): (row: Row) => Field[] {
   const { keyName, valueName, options } = decoder;
   const { wholeRecord, valueField } = options;
-  const hasTypes = options.isBatch === true && !wholeRecord && valueField === undefined;
-  const known = [keyName, valueName, ...EXPIRY_COLUMNS, ...(hasTypes ? ["type"] : [])];
+  const isTyped = hasTypes(options);
+  const known = [keyName, valueName, ...EXPIRY_COLUMNS, ...(isTyped ? ["type"] : [])];
   const header = { line: layout.title.length + 1 };
   const width = layout.names.findLastIndex((name) => name !== "") + 1;
   const used = new Map<string, { readonly label: string; readonly index: number }>();
+  const unnamed: number[] = [];
   for (const [index, label] of layout.names.slice(0, width).entries()) {
     const name = normalizeName(label);
-    const column = label === "" ? `column ${index + 1}` : `the column ${excerpt(label)}`;
     if (used.has(name)) {
-      const advice = hasTypes && name === "type" ? `; ${typeAdvice(label)}` : "";
-      throw new InputError(`${column} occurs twice${advice}`, header);
+      const advice = isTyped && name === "type" ? `; ${typeAdvice(label)}` : "";
+      throw new InputError(`the column ${excerpt(label)} occurs twice${advice}`, header);
     }
-    if (wholeRecord ? name !== "" : known.includes(name)) {
+    if (name === "") {
+      if (valueField === undefined) unnamed.push(index);
+    } else if (wholeRecord || known.includes(name)) {
       used.set(name, { label, index });
     } else if (valueField === undefined) {
-      if (/^(p?ttl|expir)/.test(name)) {
-        const advice = "use ttlMs or expiresAtMs, or ignore it with --value-field value";
-        throw new InputError(`the unit of ${column} is not known; ${advice}`, header);
-      }
-      decoder.warn(`${column} is not imported`);
+      throw new InputError(unknownColumn(label, isTyped), header);
     }
   }
   return ({ line, cells }) => {
@@ -187,8 +240,12 @@ function fieldSelector(layout: Layout, decoder: RecordDecoder): (row: Row) => Fi
       const advice = "quote cells that contain the delimiter";
       throw new InputError(`the row has ${cells.length} cells, not ${width}; ${advice}`, { line });
     }
-    const typeAt = hasTypes ? used.get("type")?.index : undefined;
-    const isDelete = typeAt !== undefined && cells[typeAt]?.trim() === "delete";
+    const filled = unnamed.find((index) => !isBlank(cells[index] ?? ""));
+    if (filled !== undefined) {
+      decoder.lose(`column ${filled + 1} has no heading, so it is not imported`, { line });
+    }
+    const typeAt = isTyped ? used.get("type")?.index : undefined;
+    const isDelete = typeAt !== undefined && cells[typeAt]?.trim().toLowerCase() === "delete";
     // A delete has no value and no expiry, so it leaves their cells empty.
     const columns = [...used].filter(
       ([name, { index }]) => !isDelete || name === keyName || !isBlank(cells[index] ?? ""),
@@ -197,7 +254,7 @@ function fieldSelector(layout: Layout, decoder: RecordDecoder): (row: Row) => Fi
       const cell = cells[index];
       if (!wholeRecord && name !== keyName && name !== valueName) {
         const text = cell?.trim() ?? "";
-        if (/\de/i.test(text)) decoder.warn("an expiry with an exponent may be rounded", { line });
+        if (/\de/i.test(text)) decoder.lose("an expiry with an exponent may be rounded", { line });
         return [label, EXPIRY_CELL.test(text) ? text || "null" : JSON.stringify(text)];
       }
       if (cell === undefined) {
@@ -237,15 +294,11 @@ async function* rowsOf(
   function* drain(error: unknown): Generator<Row> {
     for (const { record: cells, raw, skipped } of parsed.splice(0)) {
       const line = firstFreeLine + skipped;
-      // `relax_quotes` allows an unquoted cell such as 5", but it also accepts text after a closing
-      // quote. Detect that here.
-      const isMisquoted = (cell: string): boolean =>
-        cell.startsWith('"') && !raw.includes(`"${cell.replaceAll('"', '""')}"`);
-      if (dialect.quote && cells.some(isMisquoted)) {
+      if (dialect.quote && isMisquoted(cells, raw)) {
         throw new InputError(`text follows a closing quote; ${QUOTE_ADVICE}`, { line });
       }
       yield { line, cells };
-      firstFreeLine += cells.reduce((lines, cell) => lines + countLineBreaks(cell), 1);
+      firstFreeLine += countLines(cells);
     }
     if (!(error instanceof Error)) return;
     if (!(error instanceof CsvError)) throw error;

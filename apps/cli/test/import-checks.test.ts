@@ -1,0 +1,80 @@
+/** What an import refuses before its first write, and a dry run likewise. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, test, vi } from "vitest";
+import { titan } from "./rig.js";
+import { type TestClient, testClient } from "./test-client.js";
+
+const scratch = mkdtempSync(join(tmpdir(), "titan-import-checks-"));
+afterAll(() => rmSync(scratch, { recursive: true }));
+
+const FIRST = '{"key":"app/first","value":"1"}\n';
+const RECORD = '{"key":"users#r#s:ada","value":"old"}\n';
+
+async function expectRefusal(client: TestClient, line: string, message: RegExp, flags: string[]) {
+  const path = join(scratch, "input.ndjson");
+  writeFileSync(path, FIRST + line);
+  for (const mode of [["--dry-run"], []]) {
+    const { code, stderr } = await titan(["import", path, ...mode, ...flags], { client });
+    expect([code, stderr]).toEqual([2, expect.stringMatching(message)]);
+  }
+  expect(client.methods).not.toContain("put");
+}
+
+test.each([
+  [RECORD, /line 2: the collection "users" already has data.*--bypass-collections.*rebuild\(\)/],
+  ['{"key":"k","value":"","expiresAtMs":253402300799000}', /line 2: .*more than 100 years/],
+  ['{"key":"k","value":"","ttlMs":3153600000001}', /line 2: .*more than 100 years/],
+  ['{"key":"k","value":"","expiresAtMs":2000000000}', /line 2: .*not seconds/],
+  ['{"key":"app/first","value":"2","sibling":true}', /line 2: only the newest.*--accept-loss/],
+])("a file with %s writes nothing", async (line, message) => {
+  const client = testClient();
+  await client.admin.createKeyspace("shop");
+  await client.seed("users#r#s:ada", "new");
+  await client.other.keyspace("shop").put("users#r#s:ada", Buffer.from("new"));
+  await expectRefusal(client, line, message, []);
+  await expectRefusal(client, line, message, ["--keyspace", "shop"]);
+});
+
+test("a write quorum is refused for a Raft keyspace", async () => {
+  await expectRefusal(testClient(), "", /need a quorum keyspace/, ["--w", "1"]);
+});
+
+test("a file with a key outside the user's write grants writes nothing", async () => {
+  const client = testClient();
+  const grants = [
+    { permission: "write", keyspace: "default", prefix: Buffer.from("app/") },
+    { permission: "read", keyspace: "*", prefix: Buffer.of() },
+    { permission: "write", keyspace: "other", prefix: Buffer.of() },
+  ] as const;
+  const caller = { mode: "on", isAdmin: false, roles: [{ name: "app", grants }] } as const;
+  vi.spyOn(client.access, "whoAmI").mockResolvedValue(caller);
+  await expectRefusal(client, '{"key":"k","value":""}', /line 2: .*no permission to write/, []);
+});
+
+test("a pipe stops before a collection that has data, unless collections are bypassed", async () => {
+  const client = testClient();
+  await client.seed("users#r#s:ada", "new");
+  const stdin = FIRST + RECORD;
+  const refused = await titan(["import"], { client, stdin });
+  expect([refused.code, String(await client.storedValue("users#r#s:ada"))]).toEqual([2, "new"]);
+  expect(refused.stderr).toContain("1 key was written");
+  const { code, stderr } = await titan(["import", "--bypass-collections"], { client, stdin });
+  expect([code, String(await client.storedValue("users#r#s:ada"))]).toEqual([0, "old"]);
+  expect(stderr).toContain('rebuild() on "users"');
+  expect(await client.other.has("users#unverified")).toBe(true);
+});
+
+test("an import that fails within a collection says how to repeat it", async () => {
+  const { stderr } = await titan(["import"], { stdin: `${RECORD}oops\n` });
+  expect(stderr).toContain("add --bypass-collections");
+});
+
+test("a collection in another keyspace is no obstacle", async () => {
+  const client = testClient();
+  await client.admin.createKeyspace("copy");
+  await client.seed("users#r#s:ada", "new");
+  const outcome = await titan(["import", "--keyspace", "copy"], { client, stdin: RECORD });
+  expect(outcome).toMatchObject({ code: 0, stderr: "" });
+});
