@@ -36,8 +36,7 @@ function indexesOf(model: BetterAuthDBSchema[string]): Indexes {
     const fields = [storedName(first), ...others.map(storedName)] as const;
     // A stored index cannot change, so its name follows from its definition.
     const name = fields.join("-") + (unique ? "-unique" : "");
-    // A search by the first field must also find the rows in which a later field is null.
-    indexes[name] = { fields, unique, includeMissing: others.length > 0 };
+    indexes[name] = { fields, unique };
   };
   for (const [name, field] of Object.entries(model.fields)) {
     const isScalar = !["json", "string[]", "number[]"].includes(String(field.type));

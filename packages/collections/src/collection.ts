@@ -1,7 +1,8 @@
 /** Assembles the methods of an open collection. */
 import { CALL_OPTIONS, type CallOptions, type Transaction } from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
-import { indexFields } from "./format/layout.js";
+import { lacksMissingEntries } from "./format/definition.js";
+import { indexFields, type StoredIndex } from "./format/layout.js";
 import { awaitsMigration } from "./format/migration-states.js";
 import { storeDefaults, whenCurrent } from "./maintenance/current-reads.js";
 import { deployAll } from "./maintenance/deploy.js";
@@ -63,6 +64,13 @@ export function createCollection(context: Context): Collection<unknown> {
     async indexes(options) {
       const text = await store.get(layout.definitionKey, checked(options, "indexes()"));
       const { stored } = definitions.parse(text);
+      const isReady = (index: StoredIndex): boolean =>
+        index.state === "ready" &&
+        !awaitsMigration(stored, context.codec.version, index) &&
+        !lacksMissingEntries(
+          index,
+          context.declared.find((one) => one.name === index.name),
+        );
       return stored.indexes.map((index) => ({
         name: index.name,
         fields: [...index.fields],
@@ -70,7 +78,7 @@ export function createCollection(context: Context): Collection<unknown> {
         ...(index.includeMissing && { includeMissing: true }),
         ...(index.ignoreCase && { ignoreCase: true }),
         ...(index.where && { where: toJsonData(index.where) as typeof index.where }),
-        state: awaitsMigration(stored, context.codec.version, index) ? "building" : index.state,
+        state: isReady(index) ? "ready" : "building",
       }));
     },
     async build(options) {
@@ -99,8 +107,8 @@ function targetsOf(context: Context): { primary: QueryTarget; targets: Required<
       fields: indexFields(name, index),
       toStored: context.codec.queryConverter(index.fields),
       storeDefaults: (scope, plan) => storeDefaults({ context, scope, name: index.name }, plan),
-      whenCurrent: (scope, plan, read) =>
-        whenCurrent({ context, scope, name: index.name }, plan, read),
+      whenCurrent: (scope, plan, read, isConclusive) =>
+        whenCurrent({ context, scope, name: index.name }, plan, read, isConclusive),
     }),
   );
   return { primary, targets };

@@ -1,8 +1,14 @@
-import { classifyError, isStandardSchema, type KeyValueStore } from "@titan/kv-common";
+import {
+  classifyError,
+  isStandardSchema,
+  type KeyValueStore,
+  type StandardSchema,
+  storedKindsAt,
+} from "@titan/kv-common";
 import { checkOptions, isRecord, type OptionNames } from "@titan/platform";
 import { createCollection } from "./collection.js";
 import { checkCondition, fieldsReadBy, toStoredCondition } from "./format/conditions.js";
-import { pathsAlong } from "./format/defaults.js";
+import { pathsAlong, stepsOf } from "./format/defaults.js";
 import { type DeclaredIndex, DefinitionParser } from "./format/definition.js";
 import { isArrayPath, isFieldPath } from "./format/field-paths.js";
 import { kindOf } from "./format/key-values.js";
@@ -184,10 +190,10 @@ function checkDeclaration(options: AnyOptions): GivenIndex[] {
   if (!isRecord(indexes)) {
     throw new TypeError('indexes must be an object, such as { email: { fields: ["email"] } }');
   }
-  return Object.entries(indexes).map(([name, index]) => checkIndex(name, index));
+  return Object.entries(indexes).map(([name, index]) => checkIndex(name, index, schema));
 }
 
-function checkIndex(name: string, index: unknown): GivenIndex {
+function checkIndex(name: string, index: unknown, schema: StandardSchema | undefined): GivenIndex {
   const subject = `index ${show(name)}`;
   if (!INDEX_NAME.test(name)) {
     throw new TypeError(`the name of ${subject} must have 1 to 64 letters, digits, _ or -`);
@@ -204,18 +210,29 @@ function checkIndex(name: string, index: unknown): GivenIndex {
   if (paths.filter(isArrayPath).length > 1) {
     throw new TypeError(`${subject} can have only one field within an array`);
   }
-  const isSet = (flag: keyof IndexOptions): boolean => {
-    if (index[flag] === undefined || typeof index[flag] === "boolean") return index[flag] === true;
+  const isSet = (flag: keyof IndexOptions, byDefault: boolean = false): boolean => {
+    if (index[flag] === undefined) return byDefault;
+    if (typeof index[flag] === "boolean") return index[flag];
     throw new TypeError(`${flag} of ${subject} must be true or false`);
   };
-  return {
+  const given: GivenIndex = {
     name,
     fields: paths,
     unique: isSet("unique"),
-    ...(isSet("includeMissing") && { includeMissing: true }),
+    ...(isSet("includeMissing", paths.length > 1) && { includeMissing: true }),
     ...(isSet("ignoreCase") && { ignoreCase: true }),
     where: checkCondition(where, subject),
   };
+  for (const path of fieldsReadBy(given)) {
+    if (schema === undefined || storedKindsAt(schema, stepsOf(path)).length > 0) continue;
+    const advice = path.startsWith("-")
+      ? "for descending order, query with reverse: true"
+      : 'name a field of the stored record, such as "name", "address.city" or "tags[]"';
+    throw new TypeError(
+      `${subject} has the field ${show(path)}, which the schema cannot have; ${advice}`,
+    );
+  }
+  return given;
 }
 
 /** Converts the values of `where` as those of a query, since a codec may store them in another form. */

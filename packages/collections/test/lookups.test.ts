@@ -95,22 +95,17 @@ test.each([
   [1, { lt: "" }, z.number()],
   [1, { lte: "\uffff" }, z.number()],
 ])(
-  "a range bound of the wrong type makes count() warn and deleteMany() fail: %o, %o",
+  'a bound of another type does not mean "no bound", and is refused: %o, %o',
   async (name, query, type) => {
-    const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-    onTestFinished(() => warn.mockRestore());
     const { db } = await openStore();
     const schema = z.object({ id: z.number(), name: type });
-    for (const one of ["plain", "typed"])
-      await (await openCollection(db, one, OPTIONS)).put({ id: 1, name });
-    const plain = await openCollection(db, "plain", OPTIONS);
-    const typed = await openCollection(db, "typed", { ...OPTIONS, schema });
-    warn.mockClear();
-    for (const { by } of [plain, typed, await openCollection(db, "plain", OPTIONS)]) {
-      expect(await by.name.count(query)).toBe(1);
+    const plain = await openCollection(db, "c", OPTIONS);
+    await plain.put({ id: 1, name });
+    const typed = await openCollection(db, "c", { ...OPTIONS, schema });
+    for (const { by } of [plain, typed]) {
+      await expect(by.name.count(query)).rejects.toMatchObject(NOT_INDEXABLE);
       await expect(by.name.deleteMany(query)).rejects.toMatchObject(NOT_INDEXABLE);
     }
-    expect(warn).toHaveBeenCalledTimes(2);
   },
 );
 

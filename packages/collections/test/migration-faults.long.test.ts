@@ -2,7 +2,7 @@
 import { Bitcask } from "@titan/bitcask";
 import { MemoryFileSystem } from "@titan/bitcask/testing";
 import * as v from "valibot";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import { z } from "zod";
 import { type Migration, openCollection } from "../src/index.js";
 import { allow } from "./migrations.js";
@@ -41,15 +41,15 @@ test.each([
   expect(await dump()).toEqual(before);
 });
 
-test("an old record that cannot be migrated does not block queries", async () => {
+test("an old record that cannot be migrated fails the queries that might lack it", async () => {
   const { db, old } = await withOldWriter();
   const users = await openCollection(db, "c", LOGINS);
   await old.putMany([{ id: -1 }, ...range(60).map((id) => ({ id, email: `U${id}` }))]);
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
+  const refusal = { code: "COLLECTION_DECODE_FAILED", key: -1 };
   expect(await users.by.login.get("u1")).toMatchObject({ id: 1 });
-  expect(await users.by.login.count()).toBe(60);
-  expect(warn.mock.calls).toEqual([[expect.stringContaining("record -1"), expect.any(String)]]);
+  await expect(users.by.login.get("other")).rejects.toMatchObject(refusal);
+  await expect(users.by.login.count()).rejects.toMatchObject(refusal);
+  await expect(users.by.login.deleteMany({ gte: "u" })).rejects.toMatchObject(refusal);
   const [onError, found] = [vi.fn(), [] as unknown[]];
   for await (const user of users.by.login.iterate({ onError })) found.push(user);
   expect(found).toHaveLength(60);

@@ -63,10 +63,10 @@ const RECORDS = [
   { id: 1 },
   { id: 2, a: null, tags: [] },
   { id: 3, a: 1, b: true, tags: ["x", "y"] },
-  { id: 4, a: "1", b: true, tags: "x" },
+  { id: 4, a: "1", b: true, tags: null },
   { id: 5, a: false, tags: [null] },
   { id: 6, a: { b: "X" }, tags: ["y"] },
-  { id: 7, a: [1], b: "" },
+  { id: 7, a: {}, b: "" },
   { id: 8, a: "1970-01-01T00:00:00.000Z", b: 0 },
 ];
 
@@ -91,6 +91,40 @@ test.each<[IndexOptions["where"], number[]]>([
   expect(await ids(early.by.early.list())).toEqual(expected);
   expect(await ids(late.by.late.list())).toEqual(expected);
   expect(await late.verify()).toMatchObject({ entries: 2 * expected.length, problems: [] });
+});
+
+test.each<[IndexOptions["where"], object, string]>([
+  [{ roles: "admin" }, { roles: ["admin"] }, 'write "roles[]"'],
+  [{ roles: ["admin", null] }, { roles: [] }, 'write "roles[]"'],
+  [{ "roles.name": "admin" }, { roles: [{ name: "admin" }] }, 'write "roles[].name"'],
+  [{ "roles.name": null }, { roles: [{ name: "admin" }] }, 'write "roles[].name"'],
+  [{ "roles[]": "admin" }, { roles: [["admin"]] }, 'write "roles[][]"'],
+  [{ "roles[]": "admin" }, { roles: "admin" }, "requires an array"],
+])("where %j refuses the record %j, but not a stored one", async (where, fields, advice) => {
+  const { db } = await openStore();
+  const indexes = { badge: { fields: ["badge"], unique: true, where } } as const;
+  const staff = await openCollection(db, "c", { key: "id", indexes });
+  const record = { id: 1, badge: 7, ...fields };
+  await expect(staff.put(record)).rejects.toThrow(advice);
+  await staff.put({ id: 2, badge: 8, roles: null });
+  await expect(staff.patch(2, fields)).rejects.toThrow(advice);
+
+  await db.put("c#r#n:a1", JSON.stringify(record));
+  expect(await staff.get(1)).toEqual(record);
+  expect((await staff.verify()).problems).toMatchObject([{ type: "invalid-record" }]);
+  const late = openCollection(db, "c", { key: "id", indexes: { late: indexes.badge } });
+  await expect(late).rejects.toThrow(advice);
+  expect(await staff.delete(1)).toBe(true);
+});
+
+test("where accepts an array that cannot change its answer", async () => {
+  const indexes = {
+    clean: { fields: ["id"], where: { errors: null } },
+    admins: { fields: ["id"], where: { errors: "none", kind: "user" } },
+  } as const;
+  const things = await openCollection((await openStore()).db, "c", { key: "id", indexes });
+  await things.putMany([{ id: 1, errors: ["late"], kind: "job" }, { id: 2 }]);
+  expect(await ids(things.by.clean.list())).toEqual([2]);
 });
 
 test("a record that does not match need not fit the index", async () => {
@@ -278,7 +312,8 @@ test("the compiler checks the fields and values of where", async () => {
   await openCollection(db, "a", { schema, key: "id", indexes: { i: { fields, where } } });
   const wrongField = { i: { fields, where: { role: "admin", deleted: null } } } as const;
   // @ts-expect-error -- no such field
-  await openCollection(db, "b", { schema, key: "id", indexes: wrongField });
+  const opening = openCollection(db, "b", { schema, key: "id", indexes: wrongField });
+  await expect(opening).rejects.toThrow('"deleted", which the schema cannot have');
   const wrongValue = { i: { fields, where: { role: ["admin", "editor"] } } } as const;
   // @ts-expect-error -- no such role
   await openCollection(db, "c", { schema, key: "id", indexes: wrongValue });

@@ -34,7 +34,7 @@ test.each(QUERIES)(
     const added = query.reverse ? ["i8", "i3"] : ["i3", "i8"];
     const source = {
       context: { keyLimit: { read } },
-      plan: { prefix: "", base: "", from: "0", to: "9", bounds: [{ type: "" }], ...query },
+      plan: { prefix: "", base: "", from: "0", to: "9", type: "#s:", ...query },
       start: "i",
       pending: {
         added: new Map(added.map((key) => [key, "id"])),
@@ -46,9 +46,5 @@ test.each(QUERIES)(
     for await (const { key } of entriesWith(source.pending, tx, range)) listed.push(key.slice(1));
     const count = listed.slice(0, query.limit).length;
     expect(await countInStore(source, tx)).toEqual({ count, ends: [listed[0]] });
-    const mistyped = { ...source, plan: { ...source.plan, bounds: [{ type: "#s:" }] } };
-    expect(await countInStore(mistyped as unknown as Source, tx)).toEqual(
-      count === query.limit ? undefined : { count, ends: [listed[0], listed.at(-1)] },
-    );
   },
 );

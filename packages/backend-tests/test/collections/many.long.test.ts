@@ -60,7 +60,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
       await expect(call()).rejects.toMatchObject(code("NOT_INDEXABLE"));
     expect([await at.count({ gt: 7 }), await things.count()]).toEqual([0, 3]);
     await things.put({ id: 9, at: "9999" as never });
-    expect(await at.count({ lt: date })).toBe(3);
+    expect(await at.count({ lt: date })).toBe(0);
   });
 
   test("a read finds a record by a key that the schema coerces, and a write refuses that key", async () => {
@@ -78,14 +78,14 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     expect([await users.delete("8" as never), await users.count()]).toEqual([false, 1]);
   });
 
-  test("a filtered page does bounded work, and its cursor continues", async () => {
+  test("a filtered page ends only at its limit, and its cursor continues", async () => {
     const things = await open(db);
     await things.putMany(items(1100));
     const filter = ({ id }: Item) => id % 1050 < 2;
-    const first = await things.by.at.list({ filter, cursor: null });
-    expect([ids(first.items), typeof first.cursor]).toEqual([[0, 1], "string"]);
+    const first = await things.by.at.list({ filter, cursor: null, limit: 3 });
+    expect([ids(first.items), typeof first.cursor]).toEqual([[0, 1, 1050], "string"]);
     const second = await things.by.at.list({ filter, cursor: first.cursor });
-    expect([ids(second.items), second.cursor]).toEqual([[1050, 1051], undefined]);
+    expect([ids(second.items), second.cursor]).toEqual([[1051], undefined]);
     expect(ids((await things.list({ filter, limit: 1, cursor: "" })).items)).toEqual([0]);
     expect(ids(await all(things.iterate({ filter, limit: 3 })))).toEqual([0, 1, 1050]);
     expect(await things.by.at.count({ filter })).toBe(4);
@@ -216,10 +216,10 @@ test("a query accepts a value of any type that the indexed field may hold", asyn
   const schema = z.object({ id: z.number(), at });
   const mixed = await openCollection(db, "items", { schema, key: "id", indexes });
   await mixed.put({ id: 1, at: 7 });
-  expect(await mixed.by.at.count({ lt: "" })).toBe(1);
+  expect(await mixed.by.at.count({ lt: "" })).toBe(0);
   expect(await mixed.by.at.count({ prefix: [6.5] })).toBe(0);
   expect(await (await open(db)).by.at.count({ prefix: ["007" as never] })).toBe(0);
-  await expect(mixed.by.at.deleteMany({ lt: new Date(0).toJSON() })).rejects.toThrow("numbers");
+  expect(await mixed.by.at.deleteMany({ lt: new Date(0).toJSON() })).toBe(0);
 });
 
 test("deleteMany refuses gte: null as its only condition", async () => {
@@ -476,10 +476,7 @@ test("bulk operations read a bounded number of bytes in each transaction", async
   const things = await open({ view: () => view });
   expect(await things.verify()).toMatchObject({ records: 200, entries: 200, problems: [] });
   expect(await things.rebuild()).toMatchObject({ records: 200, repaired: 0 });
-  for (const index of [things, things.by.at]) {
-    expect(await all(index.iterate())).toHaveLength(200);
-    expect((await index.list({ filter: () => false })).cursor).toBeDefined();
-  }
+  for (const index of [things, things.by.at]) expect(await all(index.iterate())).toHaveLength(200);
   total = 0;
   expect([await things.count(), total]).toEqual([200, 0]);
   expect([await things.by.at.deleteMany({ lt: 100 }), await things.clear()]).toEqual([100, 100]);

@@ -34,7 +34,7 @@ const VALUES = [...STRINGS, 0, 1, -1, 9, 10, -10, 1.5, -1.5, -1.25, 1e-9, 2 ** 5
 const INDEXES = {
   u: { fields: ["u"], unique: true },
   ab: { fields: ["a", "n.b"] },
-  tag: { fields: ["tags[]", "a"] },
+  tag: { fields: ["tags[]", "a"], includeMissing: false },
   v: { fields: ["v"], unique: true, includeMissing: true, ignoreCase: true },
   ca: { fields: ["c", "a"], includeMissing: true, ignoreCase: true },
   pb: { fields: ["n.b"], unique: true, where: { a: ["a", 9, null] } },
@@ -59,7 +59,7 @@ const MIGRATIONS: NamedMigration[] = [
 ];
 const SECOND_MIGRATION =
   "update r set a = u, folded_a = u, json = json_set(json, '$.a', json -> '$.u', '$.runs', 1)";
-/** The columns that ignore case and are indexed with their nulls. */
+/** The columns that ignore case. */
 const LENIENT = ["v", "c", "folded_a"];
 const SOURCES = {
   id: ["id"],
@@ -83,6 +83,9 @@ type Row = {
   n?: { b: Value };
   tags: Value[];
 };
+
+const hasTypeOf = (column: string, value: unknown): string =>
+  `typeof(${column}) in (${typeof value === "string" ? "'text'" : "'integer', 'real'"})`;
 
 class Oracle {
   readonly db = new SQL.Database();
@@ -138,30 +141,27 @@ class Oracle {
     return result?.values.flat() ?? [];
   }
 
-  /** The bounds with a type that their column lacks, while the query's prefix has other values. */
-  mistypedBounds(columns: readonly string[], query: Record<string, unknown>): string[] {
-    const prefix = query["prefix"] as Value[];
-    const column = columns[prefix.length];
-    const { condition } = query;
-    const holds = (bounds: object): boolean =>
-      this.select(columns, { prefix: [], condition, ...bounds }).length > 0;
-    return Object.keys(OPERATORS).filter((name) => {
-      if (query[name] === undefined || query[name] === null) return false;
-      const isText = typeof query[name] === "string";
-      // An untyped field may come to hold any type, so an empty result is right.
-      if (this.select(columns, { ...query, filter: undefined }).length === 0) return false;
-      return (
-        holds({ prefix, gt: null }) &&
-        !holds({ where: `typeof(${column}) in (${isText ? "'text'" : "'integer', 'real'"})` })
-      );
-    });
+  /**
+   * Whether the bounds have two types, or one that their column lacks while values of another type
+   * lie between them.
+   */
+  isMistyped(columns: readonly string[], query: Record<string, unknown>): boolean {
+    const bounds = [...Object.keys(OPERATORS), "startsWith"].flatMap((name) => query[name] ?? []);
+    if (new Set(bounds.map((one) => typeof one)).size > 1) return true;
+    if (bounds.length === 0 || query["startsWith"] !== undefined) return false;
+    const { prefix, condition, hasNulls } = query;
+    const where = hasTypeOf(columns[(prefix as Value[]).length]!, bounds[0]);
+    return (
+      this.select(columns, { ...query, filter: undefined, isUntyped: true }).length > 0 &&
+      this.select(columns, { prefix: [], condition, hasNulls, where }).length === 0
+    );
   }
 
   select(columns: readonly string[], query: Record<string, unknown>): Row[] {
     const prefix = query["prefix"] as Value[];
     const next = columns[prefix.length];
     const where = [
-      ...columns.map((one) => (LENIENT.includes(one) ? "true" : `${one} is not null`)),
+      ...(query["hasNulls"] ? ["true"] : columns.map((one) => `${one} is not null`)),
       ...prefix.map((_, at) => `${columns[at]} is ?`),
     ];
     const values: unknown[] = [...prefix];
@@ -169,6 +169,7 @@ class Oracle {
       if (query[name] === null) where.push(`${next} is not null`);
       if (query[name] === undefined || query[name] === null) continue;
       where.push(`${next} ${operator} ?`);
+      if (!query["isUntyped"]) where.push(hasTypeOf(next!, query[name]));
       values.push(query[name]);
     }
     if (query["startsWith"] !== undefined) {
@@ -264,7 +265,7 @@ test.each(RUNS)("the $backend agrees with SQLite for seed $seed", async ({ backe
     }
     await write();
     const name = pick(["id", "u", "ab", "ab", "tag", "tag", "v", "ca", "ca", "pb", "pa"] as const);
-    const hasNulls = name === "v" || name === "ca";
+    const hasNulls = ["v", "ca", "ab"].includes(name);
     const columns = SOURCES[name];
     const length = below(2) * below(columns.length + 1);
     const query: Record<string, unknown> = {
@@ -272,24 +273,21 @@ test.each(RUNS)("the $backend agrees with SQLite for seed $seed", async ({ backe
       reverse: below(2) === 0,
     };
     if (length < columns.length) {
-      for (const bound of Object.keys(OPERATORS)) if (below(5) === 0) query[bound] = value();
+      // Most queries have bounds of one type, since the others are refused.
+      const type = below(8) === 0 ? undefined : typeof value();
+      const bounds = VALUES.filter((one) => type === undefined || typeof one === type);
+      for (const bound of Object.keys(OPERATORS)) if (below(5) === 0) query[bound] = pick(bounds);
       if (hasNulls && below(8) === 0) query["gt"] = null;
-      if (below(6) === 0) query["startsWith"] = pick(STRINGS);
+      if (below(6) === 0 && type !== "number") query["startsWith"] = pick(STRINGS);
     }
     if (below(3) === 0) query["filter"] = (one: Row) => one.tags.length % 2 === 1;
     const index = name === "id" ? reader : reader.by[name];
-    const inSql = { ...query, condition: CONDITIONS[name] };
-    const mistyped = oracle.mistypedBounds(columns, inSql);
-    if (mistyped.length > 0) {
+    const inSql = { ...query, condition: CONDITIONS[name], hasNulls };
+    if (oracle.isMistyped(columns, inSql)) {
       // A handle that has seen the type before may instead answer that nothing matches.
       const fresh = await open();
       const checked = name === "id" ? fresh : fresh.by[name];
-      // A read accepts the usual ways to say "no bound".
-      const areOpen = mistyped.every((bound) => query[bound] === (bound.startsWith("gt") ? 0 : ""));
-      if (areOpen) expect(await checked.count(query)).toBe(oracle.select(columns, inSql).length);
-      for (const method of areOpen
-        ? (["deleteMany"] as const)
-        : (["list", "count", "deleteMany"] as const))
+      for (const method of ["list", "count", "deleteMany"] as const)
         await expect(checked[method](query)).rejects.toMatchObject({
           code: "COLLECTION_NOT_INDEXABLE",
         });

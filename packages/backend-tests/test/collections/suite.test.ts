@@ -63,13 +63,16 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
       false,
       2,
     ]);
-    expect(await users.verify()).toMatchObject({ ...CLEAN, records: 2, entries: 0 });
+    expect(await users.verify()).toMatchObject({ ...CLEAN, records: 2, entries: 2 });
   });
 
   test("a collection's stored keys match storage format version 1", async () => {
     const users = await openCollection(db, "u", {
       key: "id",
-      indexes: { mail: { fields: ["mail"], unique: true }, tag: { fields: ["tags[]", "n"] } },
+      indexes: {
+        mail: { fields: ["mail"], unique: true },
+        tag: { fields: ["tags[]", "n"], includeMissing: false },
+      },
     });
     await users.put({ id: "{a}#", mail: "a b", tags: [true], n: 42 });
     const id = "#s:|7Ba|7D%23";
@@ -85,7 +88,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     ]);
   });
 
-  test("indexes follow writes, and leave out missing and null fields", async () => {
+  test("indexes follow writes, and those of one field leave out missing and null values", async () => {
     const users = await open();
     await users.putMany([
       {
@@ -106,9 +109,9 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
       undefined,
       1,
     ]);
-    expect(ids(await place.list({ prefix: ["Bern"] }))).toEqual([2, 1]);
+    expect(ids(await place.list({ prefix: ["Bern"] }))).toEqual([4, 2, 1]);
     expect(ids(await place.list({ prefix: ["Bern"], gt: 9, lte: 30 }))).toEqual([1]);
-    expect(ids(await place.list({ startsWith: "Ber", reverse: true }))).toEqual([3, 1, 2]);
+    expect(ids(await place.list({ startsWith: "Ber", reverse: true }))).toEqual([3, 1, 2, 4]);
     expect([ids(await tag.list()), await tag.count()]).toEqual([[1, 2], 2]);
     expect(ids(await seen.list({ lt: new Date(0) }))).toEqual([2]);
     await users.put({ id: 1, email: "b", tags: ["z"] });
@@ -389,7 +392,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     const old = await bare();
     expect((await old.indexes()).map(({ name }) => name)).toEqual(Object.keys(INDEXES));
     expect([await old.dropIndex("email"), await old.dropIndex("email")]).toEqual([true, false]);
-    expect(await all(db.keys({ prefix: "users#i" }))).toEqual([]);
+    expect(await all(db.keys({ prefix: "users#i#email" }))).toEqual([]);
     await expect(users.by.email.get("a")).rejects.toMatchObject(code("INDEX_NOT_READY"));
     expect(await (await openCollection(db, "users", changed)).by.email.count()).toBe(1);
     await expect(users.by.email.get("a")).rejects.toMatchObject(code("DEFINITION_CHANGED"));
@@ -416,11 +419,11 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
       "expiring-key",
       "invalid-record",
       "missing-entry",
-      ...range(4).map(() => "stale-entry"),
+      ...range(6).map(() => "stale-entry"),
     ]);
     expect((await all(db.keys())).join()).toBe(before);
     const report = await users.rebuild();
-    expect([report.repaired, types(report)]).toEqual([6, ["duplicate", "invalid-record"]]);
+    expect([report.repaired, types(report)]).toEqual([8, ["duplicate", "invalid-record"]]);
     await Promise.all([users.delete(2), users.delete(4)]);
     expect(await users.verify()).toMatchObject(CLEAN);
     expect(ids(await users.by.email.list())).toEqual([3, 5, 1]);

@@ -38,6 +38,52 @@ export function matcherOf(where: StoredCondition): (data: unknown) => boolean {
   return (data) => tests.every((test) => test(data));
 }
 
+/**
+ * Returns a function that says why a record must be refused, if it must: a path meets an array that
+ * it does not name with "[]", or names one that is none. The record would otherwise be left out
+ * silently. One that fails the condition of another field is left out anyway.
+ */
+export function misfitFinderOf(where: StoredCondition): (data: unknown) => string | undefined {
+  const tests = Object.entries(where).map(([path, given]) => ({
+    path,
+    steps: stepsOf(path),
+    // An array is not null, so a test for null alone has an answer.
+    wantsValue: [given].flat().some((value) => value !== null),
+    matches: matcherOf({ [path]: given }),
+  }));
+  return (data) => {
+    let found: string | undefined;
+    for (const { path, steps, wantsValue, matches } of tests) {
+      const misfit = misfitAt(data, steps, wantsValue);
+      if (misfit === undefined && !matches(data)) return undefined;
+      if (misfit !== undefined) found ??= `has ${show(path)} in its where, but ${misfit}`;
+    }
+    return found;
+  };
+}
+
+function misfitAt(
+  value: unknown,
+  steps: readonly string[],
+  wantsValue: boolean,
+  at: number = 0,
+): string | undefined {
+  if (value === undefined || value === null) return undefined;
+  const step = steps[at];
+  if (Array.isArray(value) && step === "[]") {
+    let misfit: string | undefined;
+    for (const item of value) misfit ??= misfitAt(item, steps, wantsValue, at + 1);
+    return misfit;
+  }
+  if (step === "[]") return `that requires an array, not ${kindOf(value)}`;
+  if (Array.isArray(value) && (step !== undefined || wantsValue)) {
+    const path = steps.toSpliced(at, 0, "[]").join(".").replaceAll(".[]", "[]");
+    return `the record has an array there; to match its elements, write ${show(path)}`;
+  }
+  if (step === undefined || !isRecord(value) || !Object.hasOwn(value, step)) return undefined;
+  return misfitAt(value[step], steps, wantsValue, at + 1);
+}
+
 /** The values at a path, without missing and null ones. */
 function valuesAt(data: unknown, steps: readonly string[]): unknown[] {
   let values = [data];

@@ -59,6 +59,12 @@ export function formatOf(stored: StoredDefinition): number {
   return isNew ? FORMAT_WITH_MIGRATIONS : OLDEST_FORMAT;
 }
 
+/** Whether an index that is built has yet to get the entries in which a value is missing. */
+export function lacksMissingEntries(stored: StoredIndex, declared?: DeclaredIndex): boolean {
+  if (stored.state === "completing") return true;
+  return declared?.includeMissing === true && stored.includeMissing !== true;
+}
+
 /** Parses and checks the stored definition. It reuses the result while the text stays the same. */
 export class DefinitionParser {
   /**
@@ -134,8 +140,10 @@ export class DefinitionParser {
     const hasSameFields =
       stored.fields.length === fields.length &&
       fields.every((path, at) => path === stored.fields[at]);
+    // An index of several fields can gain `includeMissing`; see `maintenance/missing-entries.ts`.
+    const mayGain = includeMissing === true && fields.length > 1;
     const hasSameValues =
-      stored.includeMissing === includeMissing && stored.ignoreCase === ignoreCase;
+      (stored.includeMissing === includeMissing || mayGain) && stored.ignoreCase === ignoreCase;
     const hasSameRecords = isSameCondition(stored.where, where);
     if (hasSameFields && hasSameValues && hasSameRecords && stored.unique === unique) return found;
     const message =

@@ -18,7 +18,6 @@ import {
   readDefinition,
   type TextTransaction,
   textOf,
-  warnOnce,
 } from "../records/context/context.js";
 import { ownReasons } from "../records/context/markers.js";
 import { type Scope, storeScope, waitFor } from "../records/context/scopes.js";
@@ -55,6 +54,7 @@ export async function whenCurrent<R>(
   { context, scope, name }: IndexRead,
   plan: QueryPlan,
   read: (findPending?: FindPending) => Promise<R>,
+  isConclusive?: (result: R) => boolean,
 ): Promise<R> {
   const { definitions } = context;
   const last = (): Definition => definitions.last as Definition;
@@ -70,15 +70,18 @@ export async function whenCurrent<R>(
     if (definitions.markersSeen === markersSeen || !hasReasons()) return result;
   }
   const query = new MarkedQuery(context, name, plan);
+  let result: R;
   if (scope.isShared) {
     // The query runs in the caller's transaction, which reads the markers and the index at one
     // instant. So no record can become pending in between.
     await query.settleIn(scope);
-    return read();
+    result = await read();
+  } else {
+    await query.settle();
+    result = await read((tx, index) => query.findPending(tx, index));
+    await query.reportPending();
   }
-  await query.settle();
-  const result = await read((tx, index) => query.findPending(tx, index));
-  await query.reportPending();
+  if (query.doubt !== undefined && isConclusive?.(result) !== true) throw query.doubt;
   return result;
 }
 
@@ -95,7 +98,7 @@ export async function storeDefaults(
   const { options } = plan;
   const { stored, indexes } = definitions.last as Definition;
   const index = indexes.find((one) => one.stored.name === name);
-  if (index?.stored.state !== "ready") return;
+  if (index === undefined || index.stored.state === "building") return;
   const paths = unstoredPaths(context, stored, index.stored);
   if (paths.length === 0) return;
   plan.excludesDefaults = paths.every((path) => excludesDefault(context, index, plan, path));
@@ -140,6 +143,8 @@ interface Omitted {
 
 /** One read of an index while records have markers. */
 class MarkedQuery {
+  /** The error of a record that cannot be brought up to date, and so may belong in any range. */
+  doubt: CollectionError | undefined;
   readonly #context: Context;
   readonly #name: string;
   readonly #plan: QueryPlan;
@@ -271,11 +276,11 @@ class MarkedQuery {
     const [plan, index] = [this.#plan, this.#name];
     const seen = reported.get(plan) ?? new Set<string>();
     for (const { id, problem, isMatch } of omitted) {
-      const message = `index "${index}" lacks a record that an older program has written; replace or delete it: ${problem.message}`;
+      const message = `index "${index}" lacks a record that an older program has written; replace or delete it, or pass onError to a query: ${problem.message}`;
       const error = new CollectionError(codeOf(problem), message, { index, key: keyOf(id) });
       if (plan.onError === undefined) {
         if (isMatch) throw error;
-        warnOnce(this.#context, "unmigrated", message);
+        this.doubt ??= error;
         continue;
       }
       if (plan.after === undefined && !seen.has(id)) await plan.onError(error);

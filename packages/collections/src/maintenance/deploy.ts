@@ -6,6 +6,7 @@
  * 2. They are added to the definition, together with their names and the new indexes.
  * 3. Their results and the defaults of indexed fields are stored.
  * 4. The new indexes are built.
+ * 5. An index that has gained `includeMissing` gets the entries that it lacks.
  */
 import { classifyError } from "@titan/kv-common";
 import { type Definition, OLDEST_FORMAT, type StoredDefinition } from "../format/definition.js";
@@ -17,9 +18,10 @@ import {
   type StoredCheck,
 } from "../format/migration-states.js";
 import type { BuildOptions } from "../model/api.js";
-import { CollectionError } from "../model/errors.js";
+import { CollectionError, isCollectionError } from "../model/errors.js";
 import {
   type Context,
+  exceedsQuota,
   isReadOnly,
   type TextTransaction,
   warnOnce,
@@ -33,6 +35,7 @@ import {
   findDefaults,
   noteUnstoredDefaults,
   registerDefaults,
+  registerDerived,
   withDefaults,
 } from "./indexed-defaults.js";
 import { clearHasMarkers, settleMarkers } from "./marker-sweeps.js";
@@ -46,6 +49,7 @@ import {
   withPassed,
 } from "./migration-check.js";
 import { migrate } from "./migrations.js";
+import { addMissingEntries } from "./missing-entries.js";
 import { exceedsLimit, retrying } from "./sweep.js";
 
 /**
@@ -69,6 +73,7 @@ export async function deployOnOpen(
   let stored = await register(context, definitions.last, found, !build, options);
   warnIfOlder(context, stored);
   try {
+    await registerDerived(context, stored, found, call).catch(postpone);
     stored = await registerDefaults(context, stored, found, call);
     stored = await abandonOldChecks(context, stored, call);
     if (!build) {
@@ -78,7 +83,7 @@ export async function deployOnOpen(
       if (isMigrating(stored, codec.version)) return;
       indexed.unstored = indexed.filled;
       // Other indexes can wait for their first query, but every write relies on a unique one.
-      const unique = stored.indexes.filter((index) => index.unique && index.state === "ready");
+      const unique = stored.indexes.filter((index) => index.unique && index.state !== "building");
       if (unique.some((index) => lacksDefault(context, stored, index)))
         await migrate(context, stored, options);
       return;
@@ -88,12 +93,29 @@ export async function deployOnOpen(
     // again.
     await deleteDropped(context, stored, call).catch(() => undefined);
     await buildIndexes(context, stored, declared, options);
+    for (const index of stored.indexes) {
+      if (declared.some(({ name }) => name === index.name))
+        await addMissingEntries(context, index, options).catch(postpone);
+    }
   } catch (error) {
     // A program that may not write leaves the rest to the writers.
     if (!isReadOnly(error)) throw error;
     await noteUnstoredDefaults(context, stored, call);
     if (build) await checkWithoutWriting(context, call);
   }
+}
+
+/**
+ * A program that has changed nothing must open even if its stored indexes cannot be brought up to
+ * date. Queries then refuse what they cannot answer, and `build()` says why.
+ */
+function postpone(error: unknown): void {
+  const lacksRoom =
+    classifyError(error).kind === "full" || exceedsQuota(error) || exceedsLimit(error);
+  const isRefused =
+    isCollectionError(error, "COLLECTION_NOT_INDEXABLE") ||
+    isCollectionError(error, "COLLECTION_UNSUPPORTED");
+  if (!lacksRoom && !isRefused && !isReadOnly(error)) throw error;
 }
 
 /** Implements `build()`. It also completes the indexes that the program does not declare. */
@@ -104,11 +126,13 @@ export async function deployAll(context: Context, options: BuildOptions): Promis
   const definition = text === undefined ? undefined : definitions.parse(text);
   const found = await findDefaults(context, "all", call);
   let stored = await register(context, definition, found, false, options);
+  await registerDerived(context, stored, found, call);
   stored = await registerDefaults(context, stored, found, call);
   stored = await abandonOldChecks(context, stored, call);
   stored = await migrate(context, stored, options);
   await deleteDropped(context, stored, call);
   await buildIndexes(context, stored, stored.indexes, options);
+  for (const index of stored.indexes) await addMissingEntries(context, index, options);
 }
 
 /**

@@ -20,7 +20,7 @@ import { type Build, runBuild } from "./builds.js";
 import { checkRecords } from "./checks.js";
 import { editDefinition } from "./definition-edits.js";
 import { deleteDropped } from "./dropped-keys.js";
-import { type Defaults, defaultsOf } from "./indexed-defaults.js";
+import { type Defaults, defaultsOf, isDerived } from "./indexed-defaults.js";
 import { listOf } from "./sweep.js";
 
 const MAX_INDEXES = 64;
@@ -75,6 +75,7 @@ export async function withDeclaredIndexes(
       state: "building",
       ...(version > 0 && { version }),
       ...((defaults.length > 0 || isUnknown) && { defaults }),
+      ...(isDerived(index, found) && { derived: true }),
     });
   }
   return { ...old.stored, indexes, lastIndex, dropped };

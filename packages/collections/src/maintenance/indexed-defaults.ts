@@ -9,10 +9,12 @@ import {
   declaresDefault,
   hasKnownStructure,
   hasRecordChecks,
+  storedKindsAt,
 } from "@titan/kv-common";
 import { fieldsReadBy } from "../format/conditions.js";
 import { pathsAlong, stepsOf } from "../format/defaults.js";
 import type { DeclaredIndex, StoredDefinition } from "../format/definition.js";
+import type { StoredIndex } from "../format/layout.js";
 import { entryOf, isMigrating, type StoredMigration } from "../format/migration-states.js";
 import { Memory } from "../model/memory.js";
 import type { Context } from "../records/context/context.js";
@@ -26,6 +28,8 @@ const ALL = Number.POSITIVE_INFINITY;
 /** The indexed paths that the schema fills in. */
 export interface Defaults {
   readonly paths: readonly string[];
+  /** The paths that it may compute from other fields. */
+  readonly derived: readonly string[];
   /**
    * Whether the schema may fill in further paths: that cannot be seen from its structure, and there
    * was no record to test it with.
@@ -50,7 +54,8 @@ export async function findDefaults(
 ): Promise<Defaults> {
   const { codec, declared, definitions, indexed } = context;
   const { schema } = codec;
-  if (schema === undefined || indexed.paths.length === 0) return { paths: [], isUnknown: false };
+  if (schema === undefined || indexed.paths.length === 0)
+    return { paths: [], derived: [], isUnknown: false };
   const stored = definitions.last?.stored.indexes ?? [];
   const known = stored.flatMap(({ defaults = [] }) => defaults);
   const answers = indexed.paths.map((path) =>
@@ -77,8 +82,15 @@ export async function findDefaults(
     open = searched.filter((path) => !found.includes(path));
   const lacking = sampled ? await retrying(() => findUnstored(context, open, ALL, options)) : [];
   indexed.filled = [...found, ...lacking];
+  const isComputed = (path: string): boolean => {
+    const kinds = storedKindsAt(schema, stepsOf(path));
+    if (kinds.includes("derived")) return true;
+    // A value that appears although the schema declares no default may depend on any other field.
+    return kinds.includes("unknown") && undeclared.includes(path) && indexed.filled.includes(path);
+  };
   return {
     paths: [...indexed.filled, ...known],
+    derived: indexed.paths.filter(isComputed),
     isUnknown: sampled === undefined && undeclared.length > 0,
     isLacking: lacking.length > 0,
   };
@@ -86,6 +98,29 @@ export async function findDefaults(
 
 export function defaultsOf(index: DeclaredIndex, { paths }: Defaults): string[] {
   return pathsAlong(fieldsReadBy(index)).filter((path) => paths.includes(path));
+}
+
+export function isDerived(index: DeclaredIndex, { derived }: Defaults): boolean {
+  return pathsAlong(fieldsReadBy(index)).some((path) => derived.includes(path));
+}
+
+/** Notes in the definition which of the declared indexes have a field that the schema may compute. */
+export async function registerDerived(
+  context: Context,
+  stored: StoredDefinition,
+  found: Defaults,
+  options: CallOptions,
+): Promise<void> {
+  const isNew = (index: StoredIndex): boolean =>
+    !index.derived &&
+    context.declared.some((one) => one.name === index.name && isDerived(one, found));
+  if (!stored.indexes.some(isNew)) return;
+  await editDefinition(context, options, ({ stored: old }) => {
+    const indexes = old.indexes.map(
+      (index): StoredIndex => (isNew(index) ? { ...index, derived: true } : index),
+    );
+    return old.indexes.some(isNew) ? { ...old, indexes } : old;
+  });
 }
 
 /**

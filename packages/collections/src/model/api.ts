@@ -29,12 +29,15 @@ export interface AnyTransaction {
 export interface IndexOptions<Path = string> {
   /**
    * The fields by which the index sorts. `"a.b"` is a nested field, and `"a[]"` or `"a[].b"` each
-   * element of an array. A record in which one is missing or null is left out, unless `includeMissing` is set.
+   * element of an array. `includeMissing` decides about a record in which one is missing or null.
    */
   readonly fields: readonly [Path, ...Path[]];
   /** Refuses a second record with the same values. @default false */
   readonly unique?: boolean | undefined;
-  /** Indexes missing and null values as `null`, which sorts first and is never a duplicate. @default false */
+  /**
+   * Indexes missing and null values as `null`, which sorts first and is never a duplicate. Otherwise
+   * such a record is left out. @default true for an index of several fields, and false for one field
+   */
   readonly includeMissing?: boolean | undefined;
   /** Sorts and compares strings without regard to case. @default false */
   readonly ignoreCase?: boolean | undefined;
@@ -164,6 +167,7 @@ export type LooseIndexes<I> = {
 };
 export type AnyPaths<Paths> = { readonly [At in keyof Paths]: string };
 
+/** A bound matches only values of its own type. */
 export interface Bounds<Value> {
   readonly gt?: Value | undefined;
   readonly gte?: Value | undefined;
@@ -204,7 +208,7 @@ export interface Page<T> {
 
 export interface Index<T, Values> {
   /**
-   * Reads one page, at one instant. With `filter` or `onError`, it can be short and have a cursor.
+   * Reads one page, at one instant. It ends only at its `limit` or at the end of the range.
    * @example const { items, cursor } = await cities.by.size.list({ prefix: ["CH"], limit: 10 });
    */
   list(query?: Query<Values, T, string | null>): Promise<Page<T>>;
@@ -238,7 +242,9 @@ export interface UniqueIndex<T, Values> extends Index<T, Values> {
    * @example const city = await cities.by.slug.get("zurich");
    */
   get(
-    value: Values extends readonly [infer Only] ? Exclude<Only, null> : Readonly<Values>,
+    value: Values extends readonly [infer Only]
+      ? Exclude<Only, null>
+      : { readonly [At in keyof Values]: Exclude<Values[At], null> },
     options?: RecordOptions,
   ): Promise<T | undefined>;
 }
@@ -264,7 +270,13 @@ export interface LiveView<T> extends AsyncIterableIterator<Page<T>>, AsyncDispos
 export type ValuesOf<T, W, Paths, Options> = {
   -readonly [At in keyof Paths]:
     | FieldValue<T, W, Paths[At]>
-    | (Options extends { readonly includeMissing: true } ? null : never);
+    | (Options extends { readonly includeMissing: true }
+        ? null
+        : Options extends { readonly includeMissing: false }
+          ? never
+          : Paths extends readonly [unknown, unknown, ...unknown[]]
+            ? null
+            : never);
 };
 
 export type Indexes<T, W, I> = {

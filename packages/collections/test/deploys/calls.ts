@@ -117,8 +117,10 @@ export function list(release: Release, selection: Selection): Call {
 }
 
 function firstPage(release: Release, selection: Selection, limit: number, reverse: boolean): Call {
-  const pageOf = (found: Item[]): Item[] => (reverse ? found.toReversed() : found).slice(0, limit);
-  const query = { ...queryOf(selection), limit, reverse };
+  const filter = limit === 3 ? ({ group }: Item): boolean => group === 1 : undefined;
+  const pageOf = (found: Item[]): Item[] =>
+    (reverse ? found.toReversed() : found).filter(filter ?? Boolean).slice(0, limit);
+  const query = { ...queryOf(selection), limit, reverse, filter };
   return {
     ...atOneInstant(`list ${reverse ? "last" : "first"} ${limit}`, release, selection, pageOf),
     run: async (items) => (await indexOf(items, selection).list(query)).items,

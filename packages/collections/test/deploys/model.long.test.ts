@@ -27,6 +27,7 @@ async function createCollection(world: World, release: Release): Promise<Program
   // With few records, a check sees no change of some indexes that its migration can change.
   for (const id of world.random.oneIn(6) ? [] : IDS)
     await program.call(put(release, anyItem(world, release, id)));
+  if (world.hasCompoundIndex) world.forgetMissingEntries();
   return program;
 }
 
@@ -152,6 +153,7 @@ test.each(Array.from({ length: RUNS }, (_, at) => FIRST_SEED + at))(
   "random schema changes satisfy the model's invariants with seed %i",
   async (seed) => {
     const world = new World(seed);
+    world.hasCompoundIndex = seed % 5 === 0;
     const releases = planReleases(world.random);
     world.note(`where: ${JSON.stringify(releases[0]?.conditions)}`);
     await world.scheduler.run(playRounds(world, releases));

@@ -95,7 +95,16 @@ export function hasOutdatedValues(release: Release, { records }: Instant, index:
 }
 
 export function isBuilt({ definition }: Instant, index: string): boolean {
-  return definition?.indexes.find(({ name }) => name === index)?.state === "ready";
+  const stored = definition?.indexes.find(({ name }) => name === index);
+  return (
+    stored?.state === "ready" && (stored.fields.length === 1 || stored.includeMissing === true)
+  );
+}
+
+/** Whether the compound index has gained its missing entries since the release's migration was checked. */
+export function isHeldBack(release: Release, { definition }: Instant): boolean {
+  const own = definition?.migrations?.find(({ version }) => version === release.version);
+  return own?.check?.unchanged.some((id) => id.startsWith("price.")) === false;
 }
 
 /** Whether the release has an unfinished migration, whose check began before the index was added. */

@@ -12,6 +12,7 @@ import {
   hasOutdatedValues,
   type Instant,
   isBuilt,
+  isHeldBack,
   isUnchecked,
 } from "./model.js";
 import { type Change, FAULTY, type Item, migrated, type Release, UNIQUE } from "./releases.js";
@@ -56,7 +57,7 @@ export class Program implements Writer {
     const { release } = this;
     const world = this.#world;
     const indexOn = (field: string) => ({
-      fields: [field],
+      fields: field === "price" && world.hasCompoundIndex ? [field, "note"] : [field],
       unique: UNIQUE.includes(field),
       where: release.conditions[field],
     });
@@ -161,6 +162,7 @@ export class Program implements Writer {
       const { instants } = this.#world;
       const isUnready =
         !isBuilt(instant, call.index) ||
+        (call.index === "price" && this.#world.hasCompoundIndex && isHeldBack(release, instant)) ||
         awaitsMigration(release, instant, call.index) ||
         isUnchecked(release, instants.slice(0, instants.indexOf(instant) + 1), call.index) ||
         (scope === "in a snapshot" && hasOutdatedValues(release, instant, call.index));

@@ -46,6 +46,8 @@ export class World {
    */
   failure: Error | undefined;
   hasKilled = false;
+  /** Whether the index of prices has a second field. No record has that field. */
+  hasCompoundIndex = false;
   readonly #log: string[] = [];
   #lastNumber = 0;
 
@@ -56,6 +58,18 @@ export class World {
 
   get now(): Instant {
     return this.instants.at(-1) as Instant;
+  }
+
+  /** Leaves the compound index as a release that omits missing values would have stored it. */
+  forgetMissingEntries(): void {
+    const key = `${NAME}#definition`;
+    const text = (this.keys.get(key) as string)
+      .replace(',"includeMissing":true', "")
+      .replace('"format":2', '"format":1');
+    const entries = [...this.keys.keys()].filter((one) => one.includes("#a:null"));
+    const writes: Writes = new Map(entries.map((one) => [one, undefined]));
+    this.keys = withWrites(this.keys, writes.set(key, text));
+    this.instants.push({ ...this.now, definition: JSON.parse(text) });
   }
 
   nextNumber(): number {

@@ -43,7 +43,10 @@ test.each([
 
 test("a live query stops reading even if its schema can only partly index an older record", async () => {
   const { db, observed, pass } = await openObserved();
-  const options = { key: "id", indexes: { role: { fields: ["role", "team"] } } } as const;
+  const options = {
+    key: "id",
+    indexes: { role: { fields: ["role", "team"], includeMissing: false } },
+  } as const;
   const oldest = await openCollection(db, "users", { key: "id" });
   await oldest.put({ id: 0 });
   const optional = WITH_ROLE.extend({ team: z.string().optional() });

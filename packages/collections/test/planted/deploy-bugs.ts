@@ -28,4 +28,11 @@ export const DEPLOY_BUGS = [
     after: "if (this.#matches?.(a) === false && this.#matches(b)) return false;",
     breaks: "a partial index holds only records that match",
   },
+  {
+    name: "an index answers before it has its missing entries",
+    file: "src/format/definition.ts",
+    before: 'if (stored.state === "completing") return true;',
+    after: "",
+    breaks: "a query is right or refused",
+  },
 ] as const;

@@ -14,8 +14,10 @@ type Result = IteratorResult<Page<unknown>, undefined>;
 
 const REFUSED = {
   cursor: "it follows the first page of a query; select a later one with gt or lt",
-  filter: "its pages could be short; add the field to an index, or filter the items of each page",
-  onError: "its pages could be short; replace or delete the records that verify() reports",
+  filter:
+    "each change could make it read the whole range; add the field to an index, or filter the items of each page",
+  onError:
+    "each change could make it read the whole range; replace or delete the records that verify() reports",
 } as const;
 
 export function liveMethod(querying: Querying): (query?: AnyQuery) => LiveView<unknown> {

@@ -9,7 +9,7 @@ import type { InContext } from "@titan/platform";
 import { compareKeys } from "../../format/key-values.js";
 import { isCollectionError } from "../../model/errors.js";
 import type { Querying, QueryPlan } from "../plans/query-plan.js";
-import { DEFAULT_LIMIT, pageReader } from "../queries/queries.js";
+import { DEFAULT_LIMIT, pageReader } from "../queries/page-reads.js";
 import type { Rows } from "../queries/query-rows.js";
 import { type CollectionFeed, feedOf, type Subscriber } from "./collection-feed.js";
 import { isTemporary, warnOfWait } from "./retries.js";

@@ -4,12 +4,18 @@
  * `users#i#age.1#n:b42#n:a7` has the position `#n:b42#n:a7`. A cursor holds the last position of a
  * page and a hash of its query.
  */
-import { ORDERED_RANGE } from "@titan/kv-common";
+import { isDate, ORDERED_RANGE } from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
 import type { DeclaredIndex } from "../../format/definition.js";
 import type { Field } from "../../format/field-paths.js";
 import { hashOf } from "../../format/hash.js";
-import { AFTER_PARTS, compareKeys, kindOf, NULL_PART } from "../../format/key-values.js";
+import {
+  AFTER_PARTS,
+  compareKeys,
+  kindOf,
+  NULL_PART,
+  notIndexable,
+} from "../../format/key-values.js";
 import type { RecordOptions } from "../../model/api.js";
 import { CollectionError } from "../../model/errors.js";
 import type { Context } from "../context/context.js";
@@ -30,6 +36,8 @@ const INFINITE = new Map<unknown, string>([
   [Number.NEGATIVE_INFINITY, "#n:"],
   [Number.POSITIVE_INFINITY, "#n:~"],
 ]);
+/** The parts of all dates, which begin with a digit. Other strings, such as "never", are no dates. */
+const DATES = { from: "#s:0", to: "#s::" };
 
 export type AnyQuery = { readonly [Name in keyof typeof OPTIONS]?: unknown };
 
@@ -46,11 +54,13 @@ export interface QueryTarget {
    * Runs `read`, possibly twice, so that it sees the records that older programs have written.
    * `read` must pass the definition, as of the instant that it reads, to `definitions.parse`. If it
    * is given `findPending`, it must read in a snapshot and call that function there.
+   * @param isConclusive whether a result is right even if the index lacks some record
    */
   whenCurrent<R>(
     scope: Scope,
     plan: QueryPlan,
     read: (findPending?: FindPending) => Promise<R>,
+    isConclusive?: (result: R) => boolean,
   ): Promise<R>;
 }
 
@@ -63,21 +73,26 @@ export interface Querying {
 interface Bound {
   readonly name: string;
   readonly value: unknown;
-  /** The tag at the start of the encoded value, such as `#n:` for a number. */
-  readonly type: string;
 }
 
-export interface QueryPlan {
+interface Range {
   /** Matching positions begin with `prefix`, and are at least `from` and less than `to`. */
   readonly prefix: string;
   readonly from: string;
   readonly to: string;
+}
+
+export interface QueryPlan extends Range {
   readonly reverse: boolean;
   /** The exact `values` that the query gives for the first fields, encoded as parts of a key. */
   readonly base: string;
   readonly values: readonly unknown[];
-  /** The finite bounds on the next field. */
+  /** The bounds on the next field, except for `null`. */
   readonly bounds: readonly Bound[];
+  /** The tag at the start of their encoded values, such as `#n:` for numbers, or "" without any. */
+  readonly type: string;
+  /** The range that the bounds would give if they matched values of all types. */
+  readonly untyped: Range;
   /** Whether one record can match at several positions, through the elements of an array. */
   readonly mayRepeat: boolean;
   readonly limit: number | undefined;
@@ -128,9 +143,13 @@ export function planQuery(
   let base = "";
   for (const [at, value] of values.entries()) base += (fields[at] as Field).lookupOf(value);
   // The fields are named one by one, because a spread would add about 5% to a short query.
-  const { prefix, from, to, bounds } = rangeOf(base, fields[values.length], query);
-  const isFirstPage = cursor === undefined || cursor === null || cursor === "";
-  return {
+  const { prefix, from, to, bounds, type, untyped } = rangeOf(
+    base,
+    fields[values.length],
+    query,
+    given ?? query,
+  );
+  const plan = {
     prefix,
     from,
     to,
@@ -138,15 +157,20 @@ export function planQuery(
     base,
     values,
     bounds,
+    type,
+    untyped,
     mayRepeat: fields.findIndex((field) => field.isArray) >= values.length,
     limit: limit as number | undefined,
-    after: isFirstPage ? undefined : positionOf(target, { prefix, from, to, reverse }, cursor),
+    after: undefined as string | undefined,
     filter: filter as QueryPlan["filter"],
     onError: onError as QueryPlan["onError"],
     options: { timeoutMs, signal, independent } as RecordOptions,
     isLookup: call === "get()",
     excludesDefaults: false,
   };
+  const isFirstPage = cursor === undefined || cursor === null || cursor === "";
+  if (!isFirstPage) plan.after = positionOf(target, plan, cursor);
+  return plan;
 }
 
 function checkFunction(given: unknown, name: string): void {
@@ -164,13 +188,22 @@ function inStoredForm({ toStored }: QueryTarget, query: AnyQuery): AnyQuery {
   return stored;
 }
 
-type Range = Pick<QueryPlan, "prefix" | "from" | "to">;
-type BoundedRange = Range & Pick<QueryPlan, "bounds">;
-type OrderedRange = Range & Pick<QueryPlan, "reverse">;
+type BoundedRange = Range & Pick<QueryPlan, "bounds" | "type" | "untyped">;
 
-function rangeOf(base: string, field: Field | undefined, query: AnyQuery): BoundedRange {
+/**
+ * A bound matches only values of its own type. So a missing value is not less than a bound either:
+ * "due before today" must not match it.
+ * @param given the query before its values were converted to their stored form
+ */
+function rangeOf(
+  base: string,
+  field: Field | undefined,
+  query: AnyQuery,
+  given: AnyQuery,
+): BoundedRange {
   const bounds: Bound[] = [];
   let [prefix, from, to] = [base, base, base + AFTER_PARTS];
+  let [type, hasDate] = ["", false];
   for (const name of BOUNDS) {
     const value = query[name];
     if (value === undefined) continue;
@@ -178,22 +211,31 @@ function rangeOf(base: string, field: Field | undefined, query: AnyQuery): Bound
       throw new TypeError(`${name} bounds the field after prefix, but prefix gives all fields`);
     }
     const at = base + (INFINITE.get(value) ?? field.boundOf(value));
-    // A missing value is not less than a bound: "due before today" must not match it.
-    const present = base + NULL_PART + AFTER_PARTS;
-    if (field.includesMissing && value !== null && compareKeys(present, from) > 0) from = present;
-    if (!INFINITE.has(value)) bounds.push({ name, value, type: typeAt(at, base) });
     const bound = name === "gt" || name === "lte" ? at + AFTER_PARTS : at;
     if (name === "startsWith") {
       if (typeof value !== "string") throw new TypeError("startsWith must be a string");
       prefix = at;
-    } else if (name === "gt" || name === "gte") {
-      if (compareKeys(bound, from) > 0) from = bound;
-    } else if (compareKeys(bound, to) < 0) {
-      to = bound;
+    } else if (name === "gt" || name === "gte") from = later(from, bound);
+    else to = earlier(to, bound);
+    if (value === null) continue;
+    if (bounds[0] !== undefined && typeAt(at, base) !== type) {
+      const reason = `has the bounds ${kindOf(bounds[0].value)} and ${kindOf(value)}, but a bound matches only values of its own type; convert one, or leave it out`;
+      throw notIndexable(field.subject, reason);
     }
+    type = typeAt(at, base);
+    hasDate ||= type === "#s:" && isDate(given[name]);
+    bounds.push({ name, value });
   }
-  return { prefix, from, to, bounds };
+  const untyped = { prefix, from, to };
+  if (type !== "") {
+    from = later(from, base + (hasDate ? DATES.from : type));
+    to = earlier(to, base + (hasDate ? DATES.to : `${type.slice(0, -1)};`));
+  }
+  return { prefix, from, to, bounds, type, untyped };
 }
+
+const earlier = (a: string, b: string): string => (compareKeys(a, b) < 0 ? a : b);
+const later = (a: string, b: string): string => (compareKeys(a, b) > 0 ? a : b);
 
 /** Returns the type tag, such as `#n:`, of the encoded value that follows `base`. */
 export function typeAt(position: string, base: string): string {
@@ -206,31 +248,60 @@ export function isInRange({ prefix, from, to }: Range, position: string): boolea
   );
 }
 
+/** Whether the query reaches position `a` before position `b`. */
+export function isBefore({ reverse }: Pick<QueryPlan, "reverse">, a: string, b: string): boolean {
+  return compareKeys(a, b) * (reverse ? -1 : 1) < 0;
+}
+
+/** Whether the query can match an entry in which the value of some field is missing. */
+export function mayMatchMissing({ fields }: QueryTarget, plan: QueryPlan): boolean {
+  const open = fields.length - plan.values.length;
+  if (open > 1 || plan.values.includes(null)) return true;
+  return open === 1 && isInRange(plan, plan.base + NULL_PART);
+}
+
 /**
  * The cursor that continues a query after `position`. Cursors are safe in URLs. They are not
  * secret, and cannot lead outside their query's range.
  */
-export function cursorAt(target: QueryTarget, range: OrderedRange, position: string): string {
+export function cursorAt(target: QueryTarget, plan: QueryPlan, position: string): string {
+  return toCursor(target, plan, position, target.index?.includeMissing === true);
+}
+
+/**
+ * The checksum covers the range as the bounds state it, which keeps cursors valid across releases.
+ * @param includesMissing whether the cursor is one of an index with `includeMissing`
+ */
+function toCursor(
+  { label, index }: QueryTarget,
+  { untyped, base, type, reverse }: QueryPlan,
+  position: string,
+  includesMissing: boolean,
+): string {
+  const present = base + NULL_PART + AFTER_PARTS;
+  const from = includesMissing && type !== "" ? later(untyped.from, present) : untyped.from;
+  const text = `${label} ${index?.fields.join()} ${index?.unique} ${untyped.prefix} ${from} ${untyped.to} ${reverse} ${position}`;
   const bytes = NOT_ASCII.test(position)
     ? String.fromCharCode(...new TextEncoder().encode(position))
     : position;
-  const base64 = btoa(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
-  return checksum(target, range, position) + base64;
+  return hashOf(text) + btoa(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
 }
 
-function positionOf(target: QueryTarget, range: OrderedRange, cursor: unknown): string {
+/** @returns undefined if the cursor names a value of another type, which precedes all matches */
+function positionOf(target: QueryTarget, plan: QueryPlan, cursor: unknown): string | undefined {
   try {
     const bytes = atob((cursor as string).slice(8).replaceAll("-", "+").replaceAll("_", "/"));
     const position = new TextDecoder().decode(Uint8Array.from(bytes, (one) => one.charCodeAt(0)));
-    if (cursorAt(target, range, position) === cursor && isInRange(range, position)) return position;
+    // The index may have gained `includeMissing` since it gave out the cursor.
+    const isOwn =
+      cursorAt(target, plan, position) === cursor ||
+      toCursor(target, plan, position, false) === cursor;
+    if (isOwn && isInRange(plan, position)) return position;
+    if (isOwn && isInRange(plan.untyped, position))
+      return compareKeys(position, plan.from) < 0 === plan.reverse ? position : undefined;
   } catch {
     // Text that is not base64 is refused below.
   }
   const message = `the cursor does not belong to this query of ${target.label}; pass it with the same prefix, bounds and reverse`;
   throw new CollectionError("COLLECTION_WRONG_CURSOR", message);
-}
-
-function checksum({ label, index }: QueryTarget, range: OrderedRange, position: string): string {
-  const text = `${label} ${index?.fields.join()} ${index?.unique} ${range.prefix} ${range.from} ${range.to} ${range.reverse} ${position}`;
-  return hashOf(text);
 }

@@ -3,9 +3,10 @@
  * if reading it may generate a value that is not stored yet; see `writes/generated-values.ts`.
  */
 import { dataOf } from "../../format/layout.js";
+import { isCollectionError } from "../../model/errors.js";
 import type { Context } from "../context/context.js";
-import type { Querying, QueryPlan } from "../plans/query-plan.js";
-import { decodeIfSettled, storeGenerated } from "../writes/generated-values.js";
+import type { Querying, QueryPlan, QueryTarget } from "../plans/query-plan.js";
+import { decodeIfSettled, readRecord, storeGenerated } from "../writes/generated-values.js";
 import type { Row } from "./query-rows.js";
 
 const ROWS_PER_STEP = 50;
@@ -38,11 +39,6 @@ export async function storeRows(
   plan: QueryPlan,
   rows: readonly Row[],
 ): Promise<boolean> {
-  const index = context.definitions.last?.indexes.find(
-    ({ stored }) => stored.name === target.index?.name,
-  );
-  const isInPlace = ({ id, position }: Row, text: string): boolean =>
-    index?.entriesOfStored(dataOf(text), id).includes(index.prefix + position) ?? true;
   let holds = true;
   for (const step of stepsOf(rows)) {
     const ids = step.map(({ id }) => id);
@@ -50,11 +46,43 @@ export async function storeRows(
     for (const [at, row] of step.entries()) {
       const text = after[at];
       if (text === row.text) continue;
-      if (before[at] !== row.text || text === undefined || !isInPlace(row, text)) holds = false;
-      else row.text = text;
+      const isOwn = before[at] === row.text && text !== undefined;
+      if (isOwn && isInPlace(context, target, row, dataOf(text))) row.text = text;
+      else holds = false;
     }
   }
   return holds;
+}
+
+/**
+ * As `storeRows`, for the rows of a long snapshot. Others may change a record meanwhile, as a running
+ * migration does. Its row then keeps the snapshot's fields, and takes the stored generated values.
+ * @returns false if a generated value has moved a record within the index
+ */
+export async function settleRows(
+  { context, scope, target }: Querying,
+  plan: QueryPlan,
+  rows: readonly Row[],
+): Promise<boolean> {
+  let holds = true;
+  const settle = async (row: Row): Promise<void> => {
+    try {
+      row.record = await readRecord(context, scope, row, plan.options);
+      if (!isInPlace(context, target, row, context.codec.toData(row.record))) holds = false;
+    } catch (error) {
+      // The query reports an unreadable record when it decodes the row.
+      if (!isCollectionError(error, "COLLECTION_DECODE_FAILED")) throw error;
+    }
+  };
+  for (const step of stepsOf(markProvisional(context, rows))) await Promise.all(step.map(settle));
+  return holds;
+}
+
+function isInPlace(context: Context, target: QueryTarget, row: Row, data: unknown): boolean {
+  const index = context.definitions.last?.indexes.find(
+    ({ stored }) => stored.name === target.index?.name,
+  );
+  return index?.entriesOfStored(data, row.id).includes(index.prefix + row.position) ?? true;
 }
 
 function* stepsOf(rows: readonly Row[]): Generator<Row[]> {

@@ -1,12 +1,14 @@
 /**
- * Refuses a query that would match or miss records by accident. In an index, all booleans sort
- * before all numbers, and those before all strings. So `lt: "5"` on a numeric field would match
- * every record. A date in another format than the stored one sorts wrongly too.
+ * Refuses a query that would match or miss records by accident. A bound matches only values of its
+ * own type, so `lt: "5"` on a numeric field would find nothing. A date in another format than the
+ * stored one sorts wrongly.
  *
  * A *part* is a value as encoded in a key, and its *type* is the tag at its start, such as `#n:`
  * for numbers. The keys that the query has matched (its *positions*; see `plans/query-plan.ts`)
  * usually show the field's type, so most checks need no extra read.
  */
+import { storedKindsAt } from "@titan/kv-common";
+import { stepsOf } from "../../format/defaults.js";
 import type { Field } from "../../format/field-paths.js";
 import {
   AFTER_PARTS,
@@ -16,15 +18,14 @@ import {
   SEPARATOR,
 } from "../../format/key-values.js";
 import { CollectionError, show } from "../../model/errors.js";
-import { warnOnce } from "../context/context.js";
 import { isInRange, type Querying, type QueryPlan, typeAt } from "../plans/query-plan.js";
 import { coerced, probe } from "../writes/coerced-keys.js";
 import { readyIndex, storedRange } from "./query-rows.js";
 
 const TYPES = new Map([
-  ["#b:", "booleans"],
-  ["#n:", "numbers"],
-  ["#s:", "strings or dates"],
+  ["#b:", { kind: "boolean", plural: "booleans" }],
+  ["#n:", { kind: "number", plural: "numbers" }],
+  ["#s:", { kind: "string", plural: "strings or dates" }],
 ]);
 /**
  * If no entry within the query's prefix has the bound's type, this many entries of the whole index
@@ -48,7 +49,7 @@ function typesOf(field: Field): Set<string> {
 }
 
 /**
- * Throws or warns if a bound or prefix has another type or form than the stored values.
+ * Throws if a bound or prefix has another type or form than the stored values.
  * @param positions some positions that the query has matched, usually the first and the last
  * @param isDeletion applies stricter rules, since a mistake would lose records
  * @throws CollectionError `COLLECTION_NOT_INDEXABLE`
@@ -60,76 +61,91 @@ export async function checkBounds(
   isDeletion: boolean = false,
 ): Promise<void> {
   const { base, bounds, values } = plan;
-  // A query with a cursor was checked with its first page.
-  if (plan.after !== undefined) return;
-  if (positions[0] === undefined && base !== "") await checkPrefix(querying, plan);
+  // A query with a cursor was checked with its first page, unless that had values of other types.
+  if (plan.after !== undefined && isInRange(plan, plan.after)) return;
+  const hasMatch = positions[0] !== undefined;
+  if (!hasMatch && base !== "") await checkPrefix(querying, plan);
   const field = querying.target.fields[values.length];
   if (field === undefined || bounds.length === 0) return;
-  const { codec } = querying.context;
-  const [held, { hasSchema }] = [typesOf(field), codec];
+  if (hasMatch) typesOf(field).add(plan.type);
+  if (hasMatch && plan.type !== "#s:") return;
   const parts = positions.flatMap((one) => one?.slice(base.length) ?? []);
-  const matched = parts.map((one) => typeAt(one, "")).filter((one) => TYPES.has(one));
-  const outputOf = (value: unknown) => outputAt(querying, plan, values.length, value);
-  for (const { name, value, type } of bounds) {
-    // `startsWith` matches only strings.
-    if (!TYPES.has(type) || name === "startsWith") continue;
-    const mismatch = (types: string | undefined): string =>
-      `${name} is ${kindOf(value)}, but ${field.subject} holds ${types}${types === "dates" ? " in another form" : ", so it matches all of them or none"}; convert the bound`;
-    const refuse = (types: string | undefined): never => {
-      throw refusal(querying, mismatch(types));
+  // `startsWith` is a test of strings that any field can fail.
+  for (const { name, value } of bounds.filter((one) => one.name !== "startsWith")) {
+    const refuse = (held: string): never => {
+      const message = `${name} is ${kindOf(value)}, but ${field.subject} holds ${held}; convert the bound, or leave it out`;
+      throw refusal(querying, message);
     };
-    const text = String(jsonOf(value));
-    // A string that is not in ISO form may be a date in another format. A deletion also checks a
-    // complete timestamp, and a bound that ends in a month or day of one digit.
-    if (type === "#s:" && (!ISO_BOUND.test(text) || (isDeletion && /Z$|-\d$/.test(text)))) {
-      if (/\d{4}/.test(text) && !Number.isNaN(Date.parse(text))) {
-        if (await misplacesDate(querying, plan, name, text, isDeletion)) refuse("dates");
-      } else if (parts.every((one) => !one.startsWith(type) || STORED_DATE.test(one))) {
-        const hasDates = matched.includes(type);
-        const areDates = hasDates || (await outputOf(new Date().toJSON())) instanceof Date;
-        const isUnfit = areDates && hasSchema && typeof (await outputOf(value)) !== "string";
-        if (isUnfit || (hasDates && isDeletion)) refuse("dates");
-      }
-    }
-    // Numbers sort before dates. In a field that holds both, deleting everything before a date
-    // would delete all records with numbers.
-    const spansNumbers =
-      isDeletion && STORED_DATE.test(type + text) && isInRange(plan, `${base}#n:`);
-    if (spansNumbers && (await findPart(querying, plan, "#n:")).startsWith("#n:"))
-      refuse("numbers");
-    if (matched.includes(type)) held.add(type);
-    if (matched.includes(type) || (matched.length === 0 && held.has(type))) continue;
-    const part = await findPart(querying, plan, type);
-    const found = typeAt(part, "");
-    if (found === type) held.add(type);
-    if (found === type || !TYPES.has(found)) continue;
-    if (!isDeletion && isOpenEnd(name, value)) {
-      if (typeOf(await outputOf(value)) !== type)
-        warnOnce(querying.context, field.subject, mismatch(TYPES.get(found)));
-      continue;
-    }
-    if (matched.length > 0 && (isDeletion || !hasSchema)) refuse(TYPES.get(found));
-    // The result is right if the schema allows the bound's type, and no record has that type yet.
-    const path = pathsOf(querying)[values.length] as string;
-    if (hasSchema) {
-      const isAllowed =
-        typeOf(await outputOf(value)) === type || codec.description.allows(path, value);
-      if (!isAllowed) refuse(TYPES.get(found));
-      continue;
-    }
-    // Without a schema, only a bound that is another form of the stored values is surely a mistake.
-    const isOtherForm =
-      type === "#s:"
-        ? converted(value, found) !== undefined || DATE_TEXT.test(text)
-        : found === "#s:" && converted(decodeParts(part)[0], type) !== undefined;
-    if (isOtherForm) refuse(TYPES.get(found));
-    warnOnce(querying.context, field.subject, mismatch(TYPES.get(found)));
+    const isMisread =
+      plan.type === "#s:" &&
+      (await misreadsDates(querying, plan, { name, value }, parts, isDeletion));
+    if (isMisread) refuse("dates in another form");
+    const other = hasMatch ? undefined : await otherTypeOf(querying, plan, field, value);
+    if (other !== undefined) refuse(other);
   }
 }
 
-/** Whether a bound is a usual way to say "from the start" or "to the end", whatever the type. */
-function isOpenEnd(name: string, value: unknown): boolean {
-  return name.startsWith("gt") ? value === 0 : value === "" || value === "\uffff";
+/** Names what the field holds, if a bound that has matched nothing has the wrong type for it. */
+async function otherTypeOf(
+  querying: Querying,
+  plan: QueryPlan,
+  field: Field,
+  value: unknown,
+): Promise<string | undefined> {
+  const { codec } = querying.context;
+  const { type, base, values } = plan;
+  const path = pathsOf(querying)[values.length] as string;
+  const kinds: readonly string[] = codec.schema
+    ? storedKindsAt(codec.schema, stepsOf(path))
+    : ["unknown"];
+  const declared = [...TYPES].filter(([, { kind }]) => kinds.includes(kind));
+  if (declared.some(([tag]) => tag === type) || typesOf(field).has(type)) return undefined;
+  if (!kinds.includes("unknown"))
+    return declared.map(([, { plural }]) => plural).join(" and ") || "no such values";
+  const part = await findPart(querying, plan, type);
+  const found = typeAt(part, "");
+  if (found === type) typesOf(field).add(type);
+  if (found === type || !TYPES.has(found)) return undefined;
+  if (codec.hasSchema) {
+    const output = await outputAt(querying, plan, values.length, value);
+    const isAllowed = typeOf(output) === type || codec.description.allows(path, value);
+    return isAllowed ? undefined : TYPES.get(found)?.plural;
+  }
+  // Without a schema, the field may come to hold any type. But a bound is meant for the stored
+  // values if they lie on its open side, or if it is another form of them.
+  const isOtherForm =
+    type === "#s:"
+      ? converted(value, found) !== undefined || DATE_TEXT.test(String(jsonOf(value)))
+      : found === "#s:" && converted(decodeParts(part)[0], type) !== undefined;
+  return isOtherForm || isInRange(plan.untyped, base + part) ? TYPES.get(found)?.plural : undefined;
+}
+
+/**
+ * Whether a string bound is compared with dates in another format. Any string that is not in ISO
+ * form may be one. A deletion also checks a complete timestamp, and a bound that ends in a month or
+ * day of one digit.
+ * @param parts some values that the query has matched
+ */
+async function misreadsDates(
+  querying: Querying,
+  plan: QueryPlan,
+  { name, value }: QueryPlan["bounds"][number],
+  parts: readonly string[],
+  isDeletion: boolean,
+): Promise<boolean> {
+  const text = String(jsonOf(value));
+  if (ISO_BOUND.test(text) && !(isDeletion && /Z$|-\d$/.test(text))) return false;
+  if (/\d{4}/.test(text) && !Number.isNaN(Date.parse(text)))
+    return misplacesDate(querying, plan, name, text, isDeletion);
+  if (!parts.every((one) => STORED_DATE.test(one))) return false;
+  const outputOf = (one: unknown): Promise<unknown> =>
+    outputAt(querying, plan, plan.values.length, one);
+  const hasDates = parts.length > 0;
+  if (hasDates && isDeletion) return true;
+  const areDates = hasDates || (await outputOf(new Date().toJSON())) instanceof Date;
+  return (
+    areDates && querying.context.codec.hasSchema && typeof (await outputOf(value)) !== "string"
+  );
 }
 
 /**

@@ -1,7 +1,7 @@
 /**
  * Lets the store or the nodes count the keys of a query, within the query's snapshot.
  *
- * The keys then need not be transferred. Only the first or last one may be read, for `checkBounds`.
+ * The keys then need not be transferred. Only the first one may be read, for `checkBounds`.
  */
 import { COUNT, type Counting, KEYS_ONLY, ONLY_PREFIX, type RunOptions } from "@titan/kv-common";
 import { compareKeys, SEPARATOR } from "../../format/key-values.js";
@@ -37,15 +37,8 @@ export async function countInStore(
   if (stored === undefined) return undefined;
   const count = Math.min(limit, stored + (await pendingChange(source, tx)));
   if (count === 0) return { count, ends: [] };
-  // Without bounds, `checkBounds` only asks whether there is a match, so no key has to be read.
-  if (plan.bounds.length === 0) return { count, ends: [plan.from] };
-  const first = await endOf(source, tx, "first");
-  // One key of the bounds' type satisfies `checkBounds`.
-  if (plan.bounds.every(({ type }) => first?.startsWith(plan.base + type)))
-    return { count, ends: [first] };
-  // Otherwise it needs the last counted key. If the limit has ended the count, that may not be the
-  // last key of the range, and only a listing finds it.
-  return count === limit ? undefined : { count, ends: [first, await endOf(source, tx, "last")] };
+  // `checkBounds` needs a key only to examine dates. Otherwise it asks whether there is a match.
+  return { count, ends: [plan.type === "#s:" ? await firstOf(source, tx) : plan.from] };
 }
 
 /**
@@ -69,19 +62,10 @@ async function pendingChange(
   return added.length - values.filter((value) => value !== undefined).length;
 }
 
-/** The position at one end of the query's range. */
-async function endOf(
-  source: Source,
-  tx: TextTransaction,
-  end: "first" | "last",
-): Promise<string | undefined> {
-  const { plan, start } = source;
-  let { pending } = source;
+/** The first position of the query's range. */
+async function firstOf(source: Source, tx: TextTransaction): Promise<string | undefined> {
+  const { plan, start, pending } = source;
   const range = { ...storedRange(source, plan.after, 1), [KEYS_ONLY]: true };
-  if (end === "last") {
-    range.reverse = !plan.reverse;
-    pending &&= { ...pending, added: new Map([...pending.added].reverse()) };
-  }
   for await (const { key } of entriesWith(pending, tx.view({ values: "bytes" }), range))
     return textOf(key).slice(start.length);
   return undefined;

@@ -4,14 +4,23 @@
  * `plans/query-plan.ts`).
  */
 import { type FetchedRow, isThenable, type TransactionRange } from "@titan/kv-common";
-import type { Definition, StoredDefinition } from "../../format/definition.js";
+import {
+  type Definition,
+  lacksMissingEntries,
+  type StoredDefinition,
+} from "../../format/definition.js";
 import { compareKeys } from "../../format/key-values.js";
 import { dataOf, type IndexLayout, type StoredIndex } from "../../format/layout.js";
 import { awaitsMigration } from "../../format/migration-states.js";
 import { CollectionError, show } from "../../model/errors.js";
 import type { Context, TextTransaction } from "../context/context.js";
 import type { PendingEntries } from "../plans/pending-entries.js";
-import { isInRange, type QueryPlan, type QueryTarget } from "../plans/query-plan.js";
+import {
+  isInRange,
+  mayMatchMissing,
+  type QueryPlan,
+  type QueryTarget,
+} from "../plans/query-plan.js";
 import { decodeForFilter, decodeSettled } from "../writes/generated-values.js";
 import { lacksDefault } from "../writes/unstored-defaults.js";
 
@@ -70,7 +79,9 @@ export function readyIndex(
   const { stored } = definition;
   const index = context.definitions.find(definition, target.index);
   if (index === undefined) throw notReady(target, "has been dropped, or its build has failed");
-  if (index.stored.state !== "ready") throw notReady(target, "is not built yet");
+  if (index.stored.state === "building") throw notReady(target, "is not built yet");
+  if (lacksMissingEntries(index.stored, target.index) && mayMatchMissing(target, plan))
+    throw notReady(target, INCOMPLETE);
   // `unique-lookups.ts` answers a lookup during a migration.
   if (!plan.isLookup && isBeingMigrated(context, stored, index.stored))
     throw notReady(target, UNFINISHED_MIGRATION);
@@ -82,6 +93,8 @@ export function readyIndex(
   return index;
 }
 
+const INCOMPLETE =
+  "does not hold the records with a missing field yet, so a query must give or bound each of its fields";
 export const UNFINISHED_MIGRATION = "is changed by an unfinished migration";
 
 export function notReady({ label, index }: QueryTarget, reason: string): CollectionError {

@@ -59,7 +59,7 @@ function refuseUnknownDefault(
     const index = definitions.last?.stored.indexes.find(
       (one) => pathsAlong(fieldsReadBy(one)).includes(field) && !one.defaults?.includes(field),
     );
-    if (index?.state !== "ready") continue;
+    if (index === undefined || index.state === "building") continue;
     const message = `${layout.describe(id)} gets ${show(field)} from a default that is not stored, so the index ${show(index.name)} lacks such records; call build() in a program that may write`;
     const details = { index: index.name, key: keyOf(id) };
     throw new CollectionError("COLLECTION_INDEX_NOT_READY", message, details);

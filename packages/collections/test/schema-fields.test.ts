@@ -1,0 +1,143 @@
+/** Indexes on fields that a schema derives, or cannot have. */
+import { type } from "arktype";
+import * as v from "valibot";
+import { describe, expect, test, vi } from "vitest";
+import { z } from "zod";
+import * as mini from "zod/mini";
+import { z as z3 } from "zod/v3";
+import { openCollection, unchecked } from "../src/index.js";
+import type { Db } from "./backends.js";
+import { allow } from "./migrations.js";
+import { openStore } from "./open-store.js";
+
+// oxlint-disable-next-line typescript/no-explicit-any -- each test has other records and indexes
+const open = (db: Db, options: object): Promise<any> =>
+  openCollection(db, "c", { key: "id", ...options } as never);
+
+const Post = z.object({ id: z.number(), title: z.string() });
+const withWords = <T extends { title: string }>(post: T) => ({
+  ...post,
+  words: post.title.split(" "),
+});
+const indexes = { word: { fields: ["words[]"] } };
+
+describe.each<[string, unknown]>([
+  ["zod", Post.transform(withWords)],
+  ["zod 3", z3.object({ id: z3.number(), title: z3.string() }).transform(withWords)],
+  ["Valibot", v.pipe(v.object({ id: v.number(), title: v.string() }), v.transform(withWords))],
+  ["ArkType", type({ id: "number", title: "string" }).pipe(withWords)],
+])("an index on a field that %s derives", (_, schema) => {
+  test.each([
+    { isFirst: false, migrations: [] },
+    { isFirst: true, migrations: [] },
+    { isFirst: false, migrations: [allow("words", (post) => post)] },
+  ])("follows the edits of a writer that lacks it: %o", async ({ isFirst, migrations }) => {
+    vi.spyOn(process, "emitWarning").mockReturnValue();
+    const { db, dump } = await openStore();
+    const first = await open(db, isFirst ? { schema, indexes } : { schema: Post });
+    await first.putMany([1, 2].map((id) => ({ id, title: "cheap pills" })));
+    const newer = isFirst ? first : await open(db, { schema, indexes, migrations });
+    await (await open(db, { schema: Post })).patch(1, { title: "garden birds" });
+    await (await open(db, {})).update(2, (post: object) => ({ ...post, title: "birds" }));
+    await newer.patch(1, { id: 1 });
+    expect(await newer.by.word.deleteMany({ prefix: ["pills"] })).toBe(0);
+    expect(await newer.by.word.count({ prefix: ["birds"] })).toBe(2);
+    expect(await newer.verify()).toMatchObject({ entries: 3, problems: [] });
+    await newer.build();
+    expect(await dump("c#marker")).toEqual([]);
+  });
+});
+
+test("a stored index learns that it is derived, and a value that is no longer derived is free", async () => {
+  const { db, json } = await openStore();
+  const schema = Post.transform((post) => ({
+    ...post,
+    ...(post.title && { slug: `/${post.title}` }),
+  }));
+  const options = { schema, indexes: { slug: { fields: ["slug"], unique: true } } };
+  await (await open(db, options)).putMany(["a", "b"].map((title, id) => ({ id, title })));
+  const text = JSON.stringify(await json("c#definition"));
+  await db.put("c#definition", text.replace(',"derived":true', ""));
+  const [newer, older] = [await open(db, options), await open(db, { schema: Post })];
+  await older.patch(0, { title: "" });
+  await older.patch(1, { title: "c" });
+  await expect(newer.put({ id: 2, title: "c" })).rejects.toThrow("duplicate");
+  expect((await newer.by.slug.list()).items).toEqual([{ id: 1, title: "c", slug: "/c" }]);
+});
+
+test("renewing a derived value keeps hidden fields, and the value behind a fallback", async () => {
+  const { db, json } = await openStore();
+  const schema = z
+    .object({
+      id: z.number(),
+      role: z.enum(["user"]).catch("user"),
+      items: z.object({ n: z.number() }).array(),
+    })
+    .transform((one) => ({ ...one, items: one.items.map(({ n }) => ({ n, twice: 2 * n })) }));
+  const newer = await open(db, { schema, indexes: { i: { fields: ["items[].twice", "role"] } } });
+  const record = { id: 1, role: "owner", note: "a", items: [{ n: 2, twice: 2, note: "b" }] };
+  await (await open(db, {})).put(record);
+  expect(await newer.by.i.count({ prefix: [4] })).toBe(1);
+  expect(await json("c#r#n:a1")).toEqual({ ...record, items: [{ n: 2, twice: 4, note: "b" }] });
+});
+
+describe("an index field", () => {
+  const shape = {
+    id: z.number(),
+    at: z.date().optional(),
+    tags: z.array(z.object({ a: z.string() })),
+  };
+  const tags = v.array(v.object({ a: v.string() }));
+  const opening = async (schema: unknown, field: string) => {
+    const { db, dump } = await openStore();
+    const outcome = await open(db, { schema, indexes: { i: { fields: ["id", field] } } }).then(
+      () => "opened",
+      (error: Error) => error.message,
+    );
+    expect((await dump()).length > 0).toBe(outcome === "opened");
+    return outcome;
+  };
+
+  test.each<[string, unknown]>([
+    ["zod", z.object(shape).refine(() => true)],
+    [
+      "a union of zod",
+      z.union([z.strictObject({ id: z.number() }), z.lazy(() => z.object(shape))]),
+    ],
+    ["an intersection of zod", z.object({ id: z.number() }).and(z.object(shape))],
+    ["zod/mini", mini.object(shape)],
+    [
+      "zod 3",
+      z3.object({ id: z3.number(), at: z3.date(), tags: z3.object({ a: z3.string() }).array() }),
+    ],
+    ["Valibot", v.object({ id: v.number(), at: v.optional(v.date()), tags })],
+    [
+      "ArkType",
+      type({
+        id: "number",
+        "at?": "Date",
+        tags: type({ a: "string" }).array(),
+      }).onDeepUndeclaredKey("reject"),
+    ],
+  ])("is refused before any write if %s cannot have it", async (_, schema) => {
+    expect(await opening(schema, "-at")).toContain("reverse: true");
+    for (const field of ["other", "at.year", "id[]", "tags[].b"])
+      expect(await opening(schema, field)).toContain("which the schema cannot have");
+    for (const field of ["at", "tags[].a"]) expect(await opening(schema, field)).toBe("opened");
+  });
+
+  test.each<unknown>([
+    undefined,
+    unchecked(),
+    z.looseObject(shape),
+    z.object(shape).catchall(z.string()),
+    z.object(shape).transform((one) => one),
+    z.record(z.string(), z.unknown()),
+    z3.object({ id: z3.number() }).passthrough(),
+    v.looseObject({ id: v.number() }),
+    v.objectWithRest({ id: v.number() }, v.string()),
+    type({ id: "number" }),
+  ])("is accepted if the schema keeps or may add any field: %#", async (schema) => {
+    expect(await opening(schema, "other")).toBe("opened");
+  });
+});
