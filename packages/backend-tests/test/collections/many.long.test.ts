@@ -230,12 +230,13 @@ test("deleteMany refuses gte: null as its only condition", async () => {
   expect(await things.by.at.deleteMany({ gt: null })).toBe(1);
 });
 
-test("if a newer schema converts a stored key to a number, get accepts the number and delete refuses it", async () => {
+test("if a newer schema converts a stored key to a number, get and delete refuse the number", async () => {
   const db = await openStore();
   await (await openCollection(db, "items", { key: "id" })).put({ id: "7" });
   const schema = z.object({ id: z.coerce.number() });
   const typed = await openCollection(db, "items", { schema, key: "id" });
-  expect([await typed.get(7), await typed.get(8)]).toEqual([{ id: 7 }, undefined]);
+  await expect(typed.get(7)).rejects.toMatchObject({ ...code("DECODE_FAILED"), key: "7" });
+  expect(await typed.get(8)).toBeUndefined();
   await expect(typed.delete(7)).rejects.toMatchObject({ ...code("KEY_CHANGED"), key: "7" });
 });
 
