@@ -35,6 +35,8 @@ catalog:
   fast-check: ^4.10.2
   jsonc-parser: ^3.3.1
   keyv: ^5.6.0
+  # Keyv 6 needs Node.js 22.19, so it is an optional dependency, which older versions do not install.
+  keyv-6: npm:keyv@^6.2.0
   lmdb: ^3.5.6
   nice-grpc: ^2.1.18
   nice-grpc-common: ^2.0.4

@@ -36,6 +36,8 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
   let warnings: unknown[];
   const open = (namespace: string, options: object = {}) =>
     new Keyv({ store: adapter(), namespace, throwOnErrors: true, ...options });
+  const legacy = () => ({ ...BARE, store: Object.assign(adapter(), { legacyKeys: true }) });
+  const owner = () => Object.assign(adapter(), { ownsAllKeys: true });
   beforeEach(async () => {
     adapter = await start();
     warnings = [];
@@ -79,38 +81,39 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     expect(await inner.get("k")).toBe("inner");
   });
 
-  test("unprefixed keys from earlier releases are read and replaced, and other data is unchanged", async () => {
-    const [raw, keyv] = [adapter(), open("a", BARE)];
+  test("with legacyKeys, unprefixed keys from earlier releases are read and replaced", async () => {
+    const [raw, keyv] = [adapter(), open("a", legacy())];
     for (const key of ["x", "y"]) await raw.set(key, '{"value":1}');
-    await raw.set("foreign", "text");
-    const store = Object.assign(adapter(), { legacyKeys: false });
-    expect(await open("a", { ...BARE, store }).get("x")).toBeUndefined();
-    expect([await keyv.get("x"), await keyv.has("y"), await keyv.has("foreign")]).toEqual([
-      1,
-      true,
-      false,
-    ]);
-    await Promise.all([keyv.set("x", 2), keyv.delete("y"), keyv.set("foreign", 3)]);
-    expect(await keyv.getMany(["x", "y", "foreign"])).toEqual([2, undefined, 3]);
-    expect(await raw.getMany(["x", "y", "foreign"])).toEqual([undefined, undefined, "text"]);
-    expect(warnings).toEqual([expect.stringContaining("legacyKeys")]);
+    expect([await keyv.get("x"), await keyv.has("y")]).toEqual([1, true]);
+    await Promise.all([keyv.set("x", 2), keyv.delete("y")]);
+    expect(await keyv.getMany(["x", "y"])).toEqual([2, undefined]);
+    expect(await raw.getMany(["x", "y"])).toEqual([undefined, undefined]);
+  });
+
+  test("without legacyKeys, a namespace neither reads nor removes an entry outside it", async () => {
+    const [raw, keyv] = [adapter(), open("a", BARE)];
+    await raw.set("x", '{"value":1}');
+    expect([await keyv.get("x"), await keyv.delete("x")]).toEqual([undefined, false]);
+    await keyv.set("x", 2);
+    await keyv.clear();
+    expect([await raw.get("x"), warnings]).toEqual(['{"value":1}', []]);
   });
 
   test("clear and iterator include unprefixed keys from earlier releases once those have been read", async () => {
-    const [raw, keyv] = [adapter(), open("a", BARE)];
-    const keys = ["read", "set", "deleted", "reused"];
+    const [raw, keyv] = [adapter(), open("a", legacy())];
+    const keys = ["read", "set", "deleted"];
     for (const key of [...keys, "other"]) await raw.set(key, '{"value":1}');
     await keyv.getMany(keys);
-    await Promise.all([keyv.set("set", 2), keyv.delete("deleted"), raw.set("reused", "text")]);
+    await Promise.all([keyv.set("set", 2), keyv.delete("deleted")]);
     expect(Object.fromEntries(await entriesOf(keyv))).toEqual({ set: 2, read: 1 });
     await keyv.clear();
-    expect(await open("a", BARE).hasMany(keys)).not.toContain(true);
-    expect(await raw.hasMany(["reused", "other"])).toEqual([true, true]);
+    expect(await open("a", legacy()).hasMany(keys)).not.toContain(true);
+    expect(await raw.has("other")).toBe(true);
   });
 
-  test("without a namespace, clear and iterator cover the default namespace's unprefixed keys", async () => {
+  test("with ownsAllKeys and no namespace, clear and iterator cover the default namespace's unprefixed keys", async () => {
     await open("keyv", BARE).set("k:1", 1);
-    const keyv = open("", { ...BARE, namespace: undefined });
+    const keyv = open("", { ...BARE, store: owner(), namespace: undefined });
     expect(await entriesOf(keyv)).toEqual(new Map([["k:1", 1]]));
     await keyv.clear();
     expect(await open("keyv", BARE).has("k:1")).toBe(false);
@@ -138,7 +141,7 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     const inner = open("shop:carts");
     await inner.set("k", 1);
     await inner.clear();
-    const raw = adapter();
+    const raw = owner();
     const marker = "shop:carts:\0~keyv~";
     expect(await raw.has(marker)).toBe(true);
     for (const name of ["b", "b:c", "d"]) {
@@ -177,10 +180,7 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     await expect(a.clear()).rejects.toThrow("share one adapter");
     await expect(c.set("k", 3)).rejects.toThrow("share one adapter");
     expect([await open("a").get("k"), await b.get("k"), warnings.length]).toEqual([1, 2, 1]);
-    const onError = vi.fn();
-    a.on("error", onError);
-    await entriesOf(a);
-    expect(onError).toHaveBeenCalledOnce();
+    await expect(entriesOf(a)).rejects.toThrow("share one adapter");
   });
 
   test("a second Keyv instance with the same namespace, or a renamed namespace, is not treated as ambiguous", async () => {

@@ -155,7 +155,7 @@ test("the adapters consume an iterator only once", async () => {
   const keyv = new KeyvTitan(server.client());
   expect(await keyv.setMany(once({ key: "a", value: "1" }))).toEqual([true]);
   expect(await keyv.getMany(once("a", "b"))).toEqual(["1", undefined]);
-  expect(await keyv.deleteMany(once("a"))).toBe(true);
+  expect(await keyv.deleteMany(once("a"))).toEqual([true]);
   expect(await keyv.hasMany(once("a"))).toEqual([false]);
   const driver = titanDriver({ client: server.client() });
   await driver.setItems(once({ key: "a", value: "1" }));

@@ -211,6 +211,7 @@ test("the Keyv adapter works on a quorum keyspace", async () => {
   const store = new KeyvTitan((await start()).client.keyspace("carts"));
   await store.set("k", "v");
   expect(await store.get("k")).toBe("v");
+  store.ownsAllKeys = true;
   await store.clear();
   expect(await store.has("k")).toBe(false);
 });

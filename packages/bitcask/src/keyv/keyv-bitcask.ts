@@ -21,7 +21,7 @@ import type { SharedBytes } from "../shared/api/signatures.js";
 import { openShared } from "../shared/open-shared.js";
 import type { SharedOptions } from "../shared/settings.js";
 import { type Access, AdaptedStore, type AnyStore } from "./adapted-store.js";
-import { acquireStore, releaseStore } from "./shared-stores.js";
+import { acquireStore, releaseStore, type SharedStore } from "./shared-stores.js";
 
 /** One entry of {@link KeyvBitcask.setMany}. */
 export interface KeyvBitcaskEntry {
@@ -57,15 +57,22 @@ export class KeyvBitcask extends EventEmitter {
   /** Set by Keyv 5. Bounds {@link KeyvBitcask.clear} and {@link KeyvBitcask.iterator}. */
   declare namespace?: string;
   /**
-   * With `useKeyPrefix: false`, earlier releases stored keys without their namespace. Whether such
-   * keys are read, and removed by a write. @default only if the value looks like Keyv's JSON
+   * With `useKeyPrefix: false`, release 0.0.2 stored keys without their namespace. Whether such
+   * keys are read, and removed by a write. @default false
    */
   declare legacyKeys?: boolean | undefined;
+  /**
+   * States that the store holds nothing but this adapter's entries, so that `clear()` and
+   * `iterator()` may cover all keys if Keyv has no namespace. @default only in a directory that
+   * this adapter alone has open, without `shared`
+   */
+  declare ownsAllKeys?: boolean | undefined;
   readonly #namespaces = new KeyvNamespaces(this);
   readonly #options: KeyvBitcaskOptions | undefined;
   readonly #directory: string;
   #release: (() => Promise<void>) | undefined;
   #released: Promise<void> | undefined;
+  #acquired: SharedStore | undefined;
   #store: AdaptedStore | undefined;
   readonly #clears = new Clears();
   #isDisconnected = false;
@@ -173,11 +180,16 @@ export class KeyvBitcask extends EventEmitter {
 
   /** @returns whether the key existed */
   delete(key: string): Promise<boolean> {
-    return this.deleteMany([key]);
+    return this.#remove([key]).then((existed) => existed.includes(true));
   }
 
-  /** @returns whether any of the keys existed */
-  async deleteMany(keys: readonly string[]): Promise<boolean> {
+  /** @returns whether each key existed; for Keyv 5, whether any did */
+  async deleteMany<Result extends boolean | boolean[]>(keys: readonly string[]): Promise<Result> {
+    return this.#namespaces.deletionResult(await this.#remove(keys)) as Result;
+  }
+
+  /** @returns whether each legacy entry, which only Keyv 5 has, and each key existed */
+  async #remove(keys: readonly string[]): Promise<boolean[]> {
     const list = toArray(keys, "deleteMany()", "keys");
     const stored = list.map((key) => this.#namespaces.storedKey(key));
     if (this.#clears.pending) await this.#clears.pending;
@@ -186,14 +198,16 @@ export class KeyvBitcask extends EventEmitter {
     const results = await Promise.allSettled(
       [...legacy, ...stored].map((key) => access.store.delete(key)),
     );
-    const hasDeleted = results.some((result) => result.status === "fulfilled" && result.value);
+    const existed = results.map((result) => result.status === "fulfilled" && result.value);
     const errors = results.flatMap((result) =>
       result.status === "rejected" ? [result.reason as unknown] : [],
     );
-    if (errors.length === 0) return hasDeleted;
+    if (errors.length === 0) return existed;
     const uncertain = errors.find((error) => isBitcaskError(error) && error.outcome === "unknown");
     const [first] = errors;
-    throw uncertain ?? (hasDeleted && isBitcaskError(first) ? partlyDeleted(first) : first);
+    throw (
+      uncertain ?? (existed.includes(true) && isBitcaskError(first) ? partlyDeleted(first) : first)
+    );
   }
 
   async has(key: string): Promise<boolean> {
@@ -213,13 +227,15 @@ export class KeyvBitcask extends EventEmitter {
 
   /**
    * Removes the keys that the namespace has at the call; without a namespace, all keys.
-   * @throws TypeError if Keyv instances with different namespaces share this adapter
+   * @throws TypeError if Keyv instances with different namespaces share this adapter, or without a
+   *   namespace unless {@link KeyvBitcask.ownsAllKeys}
    */
   async clear(): Promise<void> {
-    const scope = this.#namespaces.scopeToClear();
+    const scope = this.#namespaces.scope();
     await this.#clears.run(async () => {
       const known = this.#namespaces.knownLegacyKeys();
       const access = await this.#opened(known);
+      this.#namespaces.assertOwns(scope, this.#acquired?.users === 1);
       const { store } = access;
       const { maxBatchBytes } = this.#options ?? {};
       const legacy = known.filter((key) => this.#legacyValue(access, key) !== undefined);
@@ -238,12 +254,14 @@ export class KeyvBitcask extends EventEmitter {
   /**
    * Keys as Keyv gave them, with their values, in byte order, as of the first step. Legacy
    * entries follow them. After a shared store has changed owner, it may show later writes.
-   * @param namespace only its keys. @default all keys
+   * @param namespace only its keys. @default the adapter's
+   * @throws TypeError where {@link KeyvBitcask.clear} does
    */
   async *iterator(namespace?: string): AsyncGenerator<[string, string], void, undefined> {
-    const scope = this.#namespaces.scopeToIterate(namespace);
-    const legacy = new Set(namespace ? this.#namespaces.knownLegacyKeys() : []);
+    const scope = this.#namespaces.scope(namespace);
+    const legacy = new Set(this.#namespaces.knownLegacyKeys());
     const { store } = await this.#opened();
+    this.#namespaces.assertOwns(scope, this.#acquired?.users === 1);
     const entries = continuingScan<RawEntry>((last) =>
       store.entries({ prefix: scope.prefix, gt: last?.key }),
     );
@@ -306,6 +324,7 @@ export class KeyvBitcask extends EventEmitter {
       }
       const acquired = acquireStore(this.#directory, options);
       const store = await acquired.store;
+      this.#acquired = acquired;
       this.#release = () => releaseStore(acquired);
       return store;
     } catch (error) {

@@ -30,7 +30,7 @@ export interface BitcaskDriver extends DriverMethods {
   readonly flags: { readonly ttl: true };
 }
 
-const OPTIONS = { store: true, shared: true, base: true, ttl: true };
+const OPTIONS = { store: true, shared: true, base: true, ownsAllKeys: true, ttl: true };
 const TEXT = { keys: "string", values: "string" } as const;
 
 /**
@@ -55,6 +55,7 @@ function openedOnUse(path: string, options: BitcaskDriverOptions): DriverMethods
   const directory = pinDirectory(path);
   let opened: Promise<DriverMethods> | undefined;
   let release: (() => Promise<void>) | undefined;
+  let hasStoreToItself = (): boolean => false;
   let disposed: Promise<void> | undefined;
   const openStore = async (): Promise<AnyStore> => {
     if (options.shared === true) {
@@ -65,13 +66,14 @@ function openedOnUse(path: string, options: BitcaskDriverOptions): DriverMethods
     const acquired = acquireStore(directory);
     const store = await acquired.store;
     release = () => releaseStore(acquired);
+    hasStoreToItself = () => acquired.users === 1;
     return store;
   };
   const open = async (): Promise<DriverMethods> => {
     const opening = openStore();
     // After a failure the next call tries again, since a lock may be gone by then.
     opening.catch(() => (opened = undefined));
-    return driverMethods((await opening).view(TEXT), options);
+    return driverMethods((await opening).view(TEXT), options, hasStoreToItself);
   };
   const call =
     (name: keyof DriverMethods) =>

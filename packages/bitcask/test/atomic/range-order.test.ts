@@ -42,7 +42,7 @@ test("writes outside a deleteRange's range do not wait, and aborting it unblocks
 
 test("Keyv keeps a write that follows clear()", async () => {
   await using db = await filled();
-  const keyv = new KeyvBitcask(db);
+  const keyv = Object.assign(new KeyvBitcask(db), { ownsAllKeys: true });
   await Promise.all([keyv.clear(), keyv.set("k99", "1"), keyv.disconnect()]);
   expect([db.stats().keys, text(await db.get("k99"))]).toEqual([1, "1"]);
 });

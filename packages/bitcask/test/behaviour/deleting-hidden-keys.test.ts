@@ -15,6 +15,7 @@ type Deletion = (directory: string, options: Pick<BitcaskOptions, "ports">) => P
 
 async function clearKeyv(directory: string, options: KeyvBitcaskOptions): Promise<void> {
   const adapter = new KeyvBitcask(directory, options);
+  adapter.ownsAllKeys = true;
   await adapter.clear();
   await adapter.disconnect();
 }

@@ -41,7 +41,7 @@ test.each(Object.entries(ORDERS))(
   async (_, place) => {
     const fixture = new StoreFixture();
     const db = await filled(fixture, place);
-    await new KeyvBitcask(db).clear();
+    await Object.assign(new KeyvBitcask(db), { ownsAllKeys: true }).clear();
     await db.put("new", new Uint8Array(3 * 1024 * 1024));
     await db.close();
     const again = await fixture.open();
@@ -85,7 +85,7 @@ test("puts during a merge do not use up the reserved disk space that the merge h
 
 const CLEARS = {
   deleteRange: (db: Bitcask) => db.deleteRange({ prefix: "0" }),
-  "clear()": (db: Bitcask) => new KeyvBitcask(db).clear(),
+  "clear()": (db: Bitcask) => Object.assign(new KeyvBitcask(db), { ownsAllKeys: true }).clear(),
 };
 
 test.each([

@@ -90,6 +90,6 @@ test.each(FORMS)("the Keyv adapter takes a %s", async (form, as) => {
   expect(await keyv.setMany(as([{ key: "a", value: "1" }]))).toEqual([true]);
   expect(await keyv.getMany(as(["b", "a"]))).toEqual([undefined, "1"]);
   expect(await keyv.hasMany(as(["b", "a"]))).toEqual([false, true]);
-  expect(await keyv.deleteMany(as(["a"]))).toBe(true);
+  expect(await keyv.deleteMany(as(["a"]))).toEqual([true]);
   await keyv.disconnect();
 });

@@ -13,7 +13,7 @@ test("clear() completes on a large store, although its scan retains a version of
     await db.batch(Array.from({ length: BATCH }, (_, at) => put(from + at)));
   }
   expect(db.stats().keys).toBe(KEYS);
-  await new KeyvBitcask(db).clear();
+  await Object.assign(new KeyvBitcask(db), { ownsAllKeys: true }).clear();
   expect(db.stats().keys).toBe(0);
   await db.close();
 });

@@ -132,7 +132,7 @@ test("a disk full of small values can be emptied through a scan", async () => {
   await full.close();
   await using db = await fixture.open(options);
   expect(db.stats().keys).toBe(keys);
-  await new KeyvBitcask(db).clear();
+  await Object.assign(new KeyvBitcask(db), { ownsAllKeys: true }).clear();
   await db.merge();
   await idle(fixture);
   await db.put("new", new Uint8Array(2 * MIB));
@@ -156,7 +156,7 @@ test.each([
     for (let batch = 0; batch < 1000; batch++) await db.batch(Array.from({ length: 100 }, put));
   };
   await expect(overfill()).rejects.toMatchObject({ code: "BITCASK_DISK_FULL" });
-  await new KeyvBitcask(db).clear();
+  await Object.assign(new KeyvBitcask(db), { ownsAllKeys: true }).clear();
   expect(await collect(db.keys())).toEqual([]);
   await db.merge();
   await idle(fixture);

@@ -62,7 +62,7 @@ test("namespaces share a store, but are cleared and iterated separately", async 
   expect(entries).toEqual([["k", 1]]);
   await a.clear();
   expect([await a.get("k"), await ab.get("k"), await b.get("k")]).toEqual([undefined, 2, 3]);
-  await new KeyvBitcask(store).clear();
+  await Object.assign(new KeyvBitcask(store), { ownsAllKeys: true }).clear();
   expect(store.stats().keys).toBe(0);
 });
 
@@ -103,11 +103,14 @@ test("setMany is atomic", async () => {
   expect(await adapter.hasMany(["a", "b"])).toEqual([false, false]);
 });
 
-test("deleteMany returns whether any of the keys existed", async () => {
+test("deleteMany returns whether each key existed, and to Keyv 5 whether any did", async () => {
   const adapter = new StoreFixture().adapter();
   await adapter.set("a", "1");
-  expect(await adapter.deleteMany(["a", "b"])).toBe(true);
-  expect(await adapter.deleteMany(["a", "b"])).toBe(false);
+  expect(await adapter.deleteMany(["a", "b", "a"])).toEqual([true, false, false]);
+  const keyv = new Keyv({ store: adapter });
+  await keyv.set("a", 1);
+  expect(await keyv.deleteMany(["a", "b"])).toBe(true);
+  expect(await keyv.deleteMany(["a", "b"])).toBe(false);
 });
 
 test("non-string values and non-numeric ttls are refused", async () => {
@@ -171,6 +174,7 @@ test("an adapter with different options does not share the store, and explains w
 test("clear fits the batch size of an open store, and reports a partial deletion", async () => {
   const store = await Bitcask.open(DIRECTORY, new StoreFixture().options({ maxBatchBytes: 4096 }));
   const adapter = new KeyvBitcask(store);
+  adapter.ownsAllKeys = true;
   const fill = () =>
     Promise.all(Array.from({ length: 40 }, (_, at) => adapter.set(`${at}`.padEnd(500), "")));
   await fill();

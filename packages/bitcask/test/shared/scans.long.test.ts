@@ -89,6 +89,7 @@ test("Keyv's iterator survives a change of owner, even if its remaining range ha
   const { directory, owner } = await filledPair();
   const adapter = new KeyvBitcask(directory, { shared: true, ...LONG_TIMEOUT });
   onTestFinished(() => adapter.disconnect());
+  adapter.ownsAllKeys = true;
   const entries = adapter.iterator();
   await entries.next();
   await owner.put("k1150", "new");
@@ -103,7 +104,9 @@ test.each(["Keyv", "Level"])(
     const { directory, owner, follower } = await filledPair();
     const options = { shared: true, lockTimeoutMs: LONG_TIMEOUT.lockTimeoutMs } as const;
     const adapter =
-      name === "Keyv" ? new KeyvBitcask(directory, options) : new BitcaskLevel(directory, options);
+      name === "Keyv"
+        ? Object.assign(new KeyvBitcask(directory, options), { ownsAllKeys: true })
+        : new BitcaskLevel(directory, options);
     onTestFinished(() => ("disconnect" in adapter ? adapter.disconnect() : adapter.close()));
     const call = Reflect.get(Handle.prototype, "call");
     const spy = vi.spyOn(Handle.prototype, "call");

@@ -57,10 +57,15 @@ export class KeyvTitan extends EventEmitter {
   /** Keyv 5 sets this. It limits what {@link KeyvTitan.clear} removes. */
   declare namespace?: string;
   /**
-   * With `useKeyPrefix: false`, earlier releases stored keys without their namespace. Whether such
-   * keys are read, and removed by a write. @default only if the value looks like Keyv's JSON
+   * With `useKeyPrefix: false`, release 0.0.2 stored keys without their namespace. Whether such
+   * keys are read, and removed by a write. @default false
    */
   declare legacyKeys?: boolean | undefined;
+  /**
+   * States that the keyspace holds nothing but this adapter's entries, so that `clear()` and
+   * `iterator()` may cover all keys if Keyv has no namespace. @default false
+   */
+  declare ownsAllKeys?: boolean | undefined;
   private readonly namespaces = new KeyvNamespaces(this);
   private readonly ownsClient: boolean;
   private storedMarker: string | undefined;
@@ -147,15 +152,16 @@ export class KeyvTitan extends EventEmitter {
 
   /** @returns whether the key existed */
   async delete(key: string): Promise<boolean> {
-    if (this.namespaces.mayBeLegacy(key)) return this.deleteMany([key]);
+    if (this.namespaces.mayBeLegacy(key))
+      return (await this.remove([this.namespaces.storedKey(key)], [key])).includes(true);
     return this.client.delete(this.namespaces.storedKey(key));
   }
 
-  /** @returns whether any of the keys existed */
-  async deleteMany(keys: readonly string[]): Promise<boolean> {
+  /** @returns whether each key existed; for Keyv 5, whether any did */
+  async deleteMany<Result extends boolean | boolean[]>(keys: readonly string[]): Promise<Result> {
     keys = mapList(keys, "keys", (key) => key);
     const stored = keys.map((key) => this.namespaces.storedKey(key));
-    return this.remove(stored, keys);
+    return this.namespaces.deletionResult(await this.remove(stored, keys)) as Result;
   }
 
   async has(key: string): Promise<boolean> {
@@ -168,10 +174,12 @@ export class KeyvTitan extends EventEmitter {
 
   /**
    * Removes the keys that a scan finds in the namespace, or all keys if there is none.
-   * @throws TypeError if Keyv instances with different namespaces share this adapter
+   * @throws TypeError if Keyv instances with different namespaces share this adapter, or without a
+   *   namespace unless {@link KeyvTitan.ownsAllKeys}
    */
   async clear(): Promise<void> {
-    const scope = this.namespaces.scopeToClear();
+    const scope = this.namespaces.scope();
+    this.namespaces.assertOwns(scope, false);
     const keys = this.client.view({ keys: "bytes" }).keys({ prefix: scope.prefix });
     const ranges: { gte: Uint8Array; lte: Uint8Array }[] = [];
     let range: (typeof ranges)[number] | undefined;
@@ -180,19 +188,21 @@ export class KeyvTitan extends EventEmitter {
       else if (range === undefined) ranges.push((range = { gte: key, lte: key }));
       else range.lte = key;
     }
-    const hasDeleted = await this.remove([], this.namespaces.knownLegacyKeys());
+    const existed = await this.remove([], this.namespaces.knownLegacyKeys());
     await clearRanges(this.client, ranges).catch((error: unknown) => {
-      throw hasDeleted ? partlyDone(error) : error;
+      throw existed.includes(true) ? partlyDone(error) : error;
     });
   }
 
   /**
-   * Yields the entries of a namespace, or all entries if none is given, in the byte order of their
-   * keys. The known legacy entries of the namespace follow at the end.
+   * Yields the entries of a namespace, by default the adapter's, in the byte order of their keys.
+   * The known legacy entries of the namespace follow at the end.
+   * @throws TypeError where {@link KeyvTitan.clear} does
    */
   async *iterator(namespace?: string): AsyncGenerator<[string, string], void, undefined> {
-    const scope = this.namespaces.scopeToIterate(namespace);
-    const legacy = new Set(namespace ? this.namespaces.knownLegacyKeys() : []);
+    const scope = this.namespaces.scope(namespace);
+    this.namespaces.assertOwns(scope, false);
+    const legacy = new Set(this.namespaces.knownLegacyKeys());
     const entries = this.client.view({ keys: "string" }).entries({ prefix: scope.prefix });
     for await (const [key, entry] of scope.name(entries, (one) => one.key)) {
       if (key === undefined) continue;
@@ -220,10 +230,20 @@ export class KeyvTitan extends EventEmitter {
     return this.client.get(this.namespaces.storedKey(key));
   }
 
-  /** Deletes the `stored` keys, and the legacy entries of `keys`. */
-  private async remove(stored: readonly string[], keys: readonly string[]): Promise<boolean> {
-    const legacy = await this.readLegacy(keys);
-    return deleteEach([...legacy.keys(), ...stored], (key) => this.client.delete(key));
+  /**
+   * Deletes the legacy entries of `keys`, which only Keyv 5 has, and the `stored` keys.
+   * @returns whether each of those existed
+   */
+  private async remove(stored: readonly string[], keys: readonly string[]): Promise<boolean[]> {
+    const all = [...(await this.readLegacy(keys)).keys(), ...stored];
+    const deleted = new Set<string>();
+    await deleteEach(all, async (key) => {
+      const existed = await this.client.delete(key);
+      if (existed) deleted.add(key);
+      return existed;
+    });
+    // A key that is listed twice existed only the first time.
+    return all.map((key) => deleted.delete(key));
   }
 
   private async readLegacy(keys: readonly string[]): Promise<Map<string, string>> {

@@ -6,7 +6,7 @@ import {
   type DriverMethods,
   type DriverOptions,
   driverMethods,
-  prefixOf,
+  ownedPrefix,
 } from "@titan/kv-common/unstorage";
 import { HIDDEN, hideProperties } from "@titan/platform/secrets";
 import type { TitanClient as Api } from "../features/client/api.js";
@@ -49,7 +49,7 @@ export interface PortableDriver extends Omit<TitanDriver, "options" | "getInstan
   getInstance(): KeyValueStore<string>;
 }
 
-const OPTIONS = { client: true, store: true, base: true, ttl: true };
+const OPTIONS = { client: true, store: true, base: true, ownsAllKeys: true, ttl: true };
 
 /**
  * Makes the driver for `createStorage({ driver: titanDriver({ base: "app" }) })`.
@@ -64,14 +64,14 @@ export function titanDriver(options: AnyOptions = {}): PortableDriver {
   const { store, client = store ?? {} } = options;
   const text = textOf(client);
   const methods = driverMethods(text, options);
-  const prefix = prefixOf(options);
   const driver: PortableDriver = {
     ...methods,
     name: "titan",
     options,
     flags: { ttl: true },
     getInstance: () => text,
-    clear: (below = "") => clearRanges(text, [{ prefix: prefix + below }]),
+    clear: async (below = "") =>
+      clearRanges(text, [{ prefix: ownedPrefix(options, below, false) }]),
     async dispose() {
       await methods.dispose();
       if (!("withValues" in client || "view" in client)) await text.close();

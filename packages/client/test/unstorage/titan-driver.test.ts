@@ -82,7 +82,7 @@ function inMemory(options: object = {}) {
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   onTestFinished(() => server.close().finally(() => warn.mockRestore()));
   const client = server.client({ keys: "bytes", maxConcurrentWatches: 1 });
-  const driver = defaultDriver({ client: client as never, ...options });
+  const driver = defaultDriver({ client: client as never, ownsAllKeys: true, ...options });
   return { client, warn, storage: createStorage({ driver }) };
 }
 
@@ -152,7 +152,7 @@ test("the driver supports everything except watches on a quorum keyspace", async
 
 test("clear uses a range deletion, and reports its failure", async () => {
   await using server = createTestServer();
-  const driver = titanDriver({ client: server.client() });
+  const driver = titanDriver({ client: server.client(), base: "app" });
   await driver.setItem("a", "1");
   server.failNext({ method: "deleteRange", reason: "CLUSTER_STATE" });
   await expect(driver.clear()).rejects.toMatchObject({ outcome: "not-applied" });

@@ -10,8 +10,7 @@
  */
 
 import type { EventEmitter } from "node:events";
-import { escapeControls, isRecord } from "@titan/platform";
-import { attempt } from "../values/value-parts.js";
+import { escapeControls } from "@titan/platform";
 
 /**
  * Joins the namespace and a key that Keyv did not prefix, as in `users:~keyv~:7`. Iteration
@@ -35,15 +34,10 @@ const SHARED =
   "give each its own adapter (adapters can share a client, store or directory)";
 const UNSCOPED =
   "with useKeyPrefix: false and the default namespace, clear() and iterator() cannot find " +
-  "the entries; give Keyv a namespace, or namespace: undefined if all keys of the store are its own";
-const LEGACY =
-  "a Keyv with useKeyPrefix: false found an entry outside its namespace, where earlier releases " +
-  "stored them; clear() and iterator() find only those that this adapter has read. " +
-  "Set adapter.legacyKeys = false to ignore them";
-
-const FOREIGN =
-  "a Keyv with useKeyPrefix: false ignores an entry outside its namespace that seems to belong to " +
-  "another namespace or program. If an earlier release stored it, set adapter.legacyKeys = true";
+  "the entries; give Keyv a namespace";
+const UNOWNED =
+  "without a namespace, clear() and iterator() would cover keys that may not be Keyv's; give Keyv " +
+  "a namespace, or set adapter.ownsAllKeys = true if the store or keyspace holds nothing else";
 const NESTED = "clear() and iterator() leave out the keys of the nested Keyv namespace ";
 
 /** The namespaces of all adapters in this process, also of those that have stored no marker. */
@@ -52,6 +46,7 @@ const knownNamespaces = new Set<string>();
 interface Adapter extends EventEmitter {
   readonly namespace?: string | undefined;
   readonly legacyKeys?: boolean | undefined;
+  readonly ownsAllKeys?: boolean | undefined;
 }
 
 export class KeyvNamespaces {
@@ -71,7 +66,7 @@ export class KeyvNamespaces {
     // assigns its namespace, whereas renaming the namespace adds none.
     adapter.on("newListener", (event) => {
       if (event !== "error") return;
-      const isAttached = adapter.listenerCount("error") > 0 && "namespace" in adapter;
+      const isAttached = adapter.listenerCount("error") > 0 && this.#isKeyv5;
       if (isAttached) this.#beforeAttach = this.#current();
       void Promise.resolve().then(() => this.#current());
     });
@@ -102,30 +97,25 @@ export class KeyvNamespaces {
     return { key: namespace + MARKER_KEY, value: MARKER_VALUE };
   }
 
-  /** Whether an earlier release could have stored `key` as it is, outside the namespace. */
+  /** Whether `key` is also looked up as it is, outside the namespace. */
   mayBeLegacy(key: string): boolean {
-    if (this.#adapter.legacyKeys === false || this.storedKey(key) === key) return false;
+    if (this.#adapter.legacyKeys !== true || this.storedKey(key) === key) return false;
     return key !== "" && !key.includes(MARK);
   }
 
   /**
-   * Returns the value under a legacy key if it counts as Keyv's. A write must then remove that key,
+   * Notes the value that was read under a legacy key, and returns it. A write must remove that key,
    * or its value would reappear when the new entry expires.
    */
   acceptLegacy(key: string, value: string | undefined): string | undefined {
     this.#legacyKeys.delete(key);
     if (value === undefined) return undefined;
-    if (this.#adapter.legacyKeys !== true && (namespaceOf(key, 0) || !isKeyvJson(value))) {
-      if (value.includes('"value":')) this.warn(FOREIGN);
-      return undefined;
-    }
-    this.warn(LEGACY);
     if (this.#legacyKeys.size < MAX_LEGACY_KEYS) this.#legacyKeys.add(key);
     return value;
   }
 
   /**
-   * Returns the legacy keys that this adapter has read and accepted. A scan cannot find the others,
+   * Returns the legacy keys that this adapter has read. A scan cannot find the others,
    * because nothing distinguishes them from the entries of other Keyv instances.
    */
   knownLegacyKeys(): string[] {
@@ -133,21 +123,32 @@ export class KeyvNamespaces {
     return [...this.#legacyKeys].filter((key) => this.mayBeLegacy(key));
   }
 
-  /** The entries that `clear()` removes. @throws TypeError if they cannot be determined */
-  scopeToClear(): Scope {
-    const problem = this.#scopeProblem();
-    if (problem !== undefined) throw new TypeError(problem);
-    return new Scope(this.#current(), this);
+  /**
+   * The entries that `clear()` and `iterator()` cover.
+   * @param namespace Keyv 6 passes its own to `iterator()`. @default the adapter's
+   * @throws TypeError if they cannot be determined
+   */
+  scope(namespace?: string): Scope {
+    const current = this.#current();
+    if (this.#shared.size > 0) throw new TypeError(SHARED);
+    if (current === DEFAULT_NAMESPACE && this.#warnings.has(UNSCOPED))
+      throw new TypeError(UNSCOPED);
+    return new Scope(namespace ?? current, this);
   }
 
   /**
-   * The entries that `iterator()` visits. A problem is emitted instead of thrown, because Keyv's
-   * own test suite iterates over a shared adapter.
+   * @param hasStoreToItself whether the adapter has opened the store, and shares it with nothing
+   * @throws TypeError if the scope covers all keys, and they may not all be the adapter's
    */
-  scopeToIterate(namespace: string | undefined): Scope {
-    const problem = this.#scopeProblem();
-    if (problem !== undefined) this.report(new TypeError(problem));
-    return new Scope(namespace ?? "", this);
+  assertOwns({ prefix }: Scope, hasStoreToItself: boolean): void {
+    if (prefix !== undefined || hasStoreToItself || this.#adapter.ownsAllKeys === true) return;
+    if (this.#isKeyv5) this.warn(UNOWNED);
+    throw new TypeError(UNOWNED);
+  }
+
+  /** The result of `deleteMany`. Keyv 5 expects one boolean, and Keyv 6 one for each key. */
+  deletionResult(existed: boolean[]): boolean | boolean[] {
+    return this.#isKeyv5 ? existed.includes(true) : existed;
   }
 
   /** Emits `error` if there is a listener. */
@@ -162,10 +163,8 @@ export class KeyvNamespaces {
     process.emitWarning(escapeControls(problem + detail), "TitanKeyvWarning");
   }
 
-  #scopeProblem(): string | undefined {
-    const namespace = this.#current();
-    if (this.#shared.size > 0) return SHARED;
-    return namespace === DEFAULT_NAMESPACE && this.#warnings.has(UNSCOPED) ? UNSCOPED : undefined;
+  get #isKeyv5(): boolean {
+    return "namespace" in this.#adapter;
   }
 
   /** The adapter's namespace. Also records whether a newly attached Keyv has replaced another. */
@@ -251,13 +250,6 @@ function namespaceOf(key: string, minLength: number): string | undefined {
     if (knownNamespaces.has(key.slice(0, at))) return key.slice(0, at);
   }
   return undefined;
-}
-
-/** Whether the text has the form in which Keyv serializes an entry: `{ value, expires }`. */
-function isKeyvJson(text: string): boolean {
-  const parsed = attempt((): unknown => JSON.parse(text));
-  if (!isRecord(parsed) || !("value" in parsed)) return false;
-  return Object.keys(parsed).every((field) => field === "value" || field === "expires");
 }
 
 /**

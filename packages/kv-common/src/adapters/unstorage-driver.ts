@@ -1,6 +1,6 @@
 /** The drivers for unstorage 1. They fit its `Driver` interface by shape, without importing it. */
 import { isAnyArrayBuffer } from "node:util/types";
-import { checkOptions, guardListener, isError } from "@titan/platform";
+import { checkOptions, escapeControls, guardListener, reasonOf } from "@titan/platform";
 import { continuingScan } from "../api/continuing-scan.js";
 import { classifyError } from "../api/errors.js";
 import type { KeyValueStore } from "../api/key-value-store.js";
@@ -25,6 +25,12 @@ export type AnyStore = Pick<KeyValueStore<unknown, Key, never>, "view">;
 export interface DriverOptions {
   /** A prefix for each key, followed by a colon. @default none */
   readonly base?: string | undefined;
+  /**
+   * States that the store or keyspace holds nothing but this driver's items, so that `clear`,
+   * `getKeys` and `watch` may cover all keys if there is no `base`.
+   * @default only in a directory that this driver alone has open, without `shared`
+   */
+  readonly ownsAllKeys?: boolean | undefined;
   /** Seconds that a value lives unless its call says otherwise. @default it does not expire */
   readonly ttl?: number | undefined;
 }
@@ -54,8 +60,16 @@ export type WatchCallback = (event: "update" | "remove", key: string) => unknown
 
 const WARNING = "TitanUnstorageWarning";
 
-/** Builds the driver's methods on top of a store. The returned `dispose` leaves the store open. */
-export function driverMethods(text: KeyValueStore<string>, options: DriverOptions): DriverMethods {
+/**
+ * Builds the driver's methods on top of a store. The returned `dispose` leaves the store open.
+ * @param hasStoreToItself whether the driver has opened the store, and shares it with nothing
+ */
+export function driverMethods(
+  text: KeyValueStore<string>,
+  options: DriverOptions,
+  hasStoreToItself: () => boolean = () => false,
+): DriverMethods {
+  const owned = (below: string): string => ownedPrefix(options, below, hasStoreToItself());
   const bytes = text.view({ values: "bytes" });
   const prefix = prefixOf(options);
   const stringKeys = text.view({ keys: "string" });
@@ -97,19 +111,18 @@ export function driverMethods(text: KeyValueStore<string>, options: DriverOption
     },
     async getKeys(below = "") {
       const keys: string[] = [];
-      const stored = continuingScan<string>((gt) =>
-        stringKeys.keys({ prefix: prefix + below, gt }),
-      );
+      const range = { prefix: owned(below) };
+      const stored = continuingScan<string>((gt) => stringKeys.keys({ ...range, gt }));
       for await (const key of stored) keys.push(key.slice(prefix.length));
       return keys;
     },
     async clear(below = "") {
-      await text.deleteRange(withOvertaking({ prefix: prefix + below }));
+      await text.deleteRange(withOvertaking({ prefix: owned(below) }));
     },
     async dispose() {
       for (const stop of watches) stop.abort();
     },
-    watch: (callback) => watchKeys(stringKeys, prefix, callback, watches),
+    watch: async (callback) => watchKeys(stringKeys, owned(""), callback, watches),
   };
 }
 
@@ -122,16 +135,35 @@ function withOvertaking(range: DeleteRangeOptions): DeleteRangeOptions {
   return Object.defineProperty(range, "allowOvertaking", { value: true });
 }
 
-export function prefixOf({ base = "" }: DriverOptions): string {
+/**
+ * The prefix of the driver's keys that begin with `below`.
+ * @throws TypeError if that is all keys, and they may not all be the driver's
+ */
+export function ownedPrefix(
+  options: DriverOptions,
+  below: string,
+  hasStoreToItself: boolean,
+): string {
+  const prefix = prefixOf(options) + below;
+  if (prefix !== "" || hasStoreToItself || options.ownsAllKeys === true) return prefix;
+  throw new TypeError(
+    "without a base, clear(), getKeys() and watch() would cover keys that may not be the driver's; " +
+      "give it a base, or ownsAllKeys: true if the store or keyspace holds nothing else",
+  );
+}
+
+function prefixOf({ base = "" }: DriverOptions): string {
   return base === "" || base.endsWith(":") ? base : `${base}:`;
 }
 
 /**
  * Nitro passes on its own setting `driver`, so that one is allowed.
- * @throws TypeError for any other option that `known` lacks
+ * @throws TypeError for any other option that `known` lacks, or a wrong `ownsAllKeys`
  */
-export function checkDriverOptions(options: object, known: object, call: string): void {
+export function checkDriverOptions(options: DriverOptions, known: object, call: string): void {
   checkOptions({ ...options, driver: undefined }, known, call);
+  if (typeof (options.ownsAllKeys ?? false) !== "boolean")
+    throw new TypeError("ownsAllKeys must be true or false");
 }
 
 function toBytes(value: unknown): Uint8Array {
@@ -191,7 +223,10 @@ async function watchKeys(
           process.emitWarning("an unstorage watch fell behind and missed changes", WARNING);
           continue;
         }
-        process.emitWarning(isError(error) ? error : String(error));
+        process.emitWarning(
+          `an unstorage watch has ended: ${escapeControls(reasonOf(error))}`,
+          WARNING,
+        );
         return;
       }
     }
