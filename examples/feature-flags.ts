@@ -9,7 +9,9 @@ const OFF: z.infer<typeof Flag> = { percent: 0, users: [] };
 export async function featureFlags(client: TitanClient) {
   const stored = client.view({ values: Flag });
   // A Map that follows the cluster: what takes HGETALL, SUBSCRIBE and a reload in Redis.
-  const flags = await stored.mirror({ prefix: "flags:" });
+  // With `onError`, a flag that does not fit the schema is left out, and so counts as off.
+  const onError = (error: unknown) => process.emitWarning(String(error));
+  const flags = await stored.mirror({ prefix: "flags:", onError });
   return {
     isOn(name: string, user: string): boolean {
       const { percent, users } = flags.get(`flags:${name}`) ?? OFF;

@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { TitanClient } from "../src/index.js";
 import type { Clock } from "../src/model/ports.js";
 import { createTestServer, type TestServerOptions } from "../src/testing/index.js";
@@ -154,6 +154,25 @@ test("a mirror omits and reports undecodable entries until they are repaired", a
   await mirror.sync();
   expect([[...mirror], [...mirror.invalid.keys()]]).toEqual([[["a", 2]], ["b"]]);
   expect(errors).toMatchObject(Array(3).fill({ code: "CLIENT_DECODE_FAILED" }));
+});
+
+test("without onError, a read of a mirror that covers an undecodable entry throws", async () => {
+  using _ = vi.spyOn(process, "emitWarning").mockReturnValue();
+  const { client } = start();
+  await client.putMany(Object.entries({ a: "{", b: "1" }));
+  const mirror = await client.withValues("json").mirror();
+  const reads = [
+    () => mirror.get("a"),
+    () => mirror.has("a"),
+    () => mirror.size,
+    () => [...mirror],
+  ];
+  for (const read of reads)
+    expect(read).toThrow(expect.objectContaining({ code: "CLIENT_DECODE_FAILED" }));
+  expect([mirror.get("b"), mirror.has("c"), mirror.invalid.size]).toEqual([1, false, 1]);
+  await client.put("a", "2");
+  await mirror.sync();
+  expect([mirror.get("a"), mirror.size]).toEqual([2, 2]);
 });
 
 test("mirror listeners that throw or reject are reported, and do not stop the mirror", async () => {

@@ -42,6 +42,7 @@ export interface MirrorOptions extends RangeBounds {
   /**
    * Receives `CLIENT_DECODE_FAILED` for each invalid entry, what listeners throw, faults of a
    * server that force a reload, and the error with which an open mirror fails.
+   * With it, reads leave out the invalid entries. Without it, a read that covers one throws.
    * @default a process warning for the first invalid entry and for every other error
    */
   readonly onError?: ((error: unknown) => void) | undefined;
@@ -62,7 +63,7 @@ export interface Mirror<V> extends ReadonlyMap<string, V>, AsyncDisposable {
    * client's `timeoutMs`.
    */
   readonly isCurrent: boolean;
-  /** A snapshot of the keys that are left out because they do not decode, each with its error. */
+  /** A snapshot of the keys that do not decode, each with its error. */
   readonly invalid: ReadonlyMap<string, ClientError>;
   /**
    * Resolves when it has every write that was acknowledged before the call. This asks all shards.
@@ -97,6 +98,7 @@ export class LiveMirror<V> implements Mirror<V> {
   readonly #updater: MirrorUpdater<V>;
   readonly #listeners = new Set<(change: MirrorChange<V>) => Promise<void>>();
   readonly #onError: (error: unknown) => unknown;
+  readonly #omitsInvalid: boolean;
   /** Ends when the mirror or its client is closed, or the mirror fails. */
   readonly #life: CallScope;
   #opening: CallScope | undefined;
@@ -136,6 +138,7 @@ export class LiveMirror<V> implements Mirror<V> {
     const request = watchRequest(options, view.keyspace);
     this.#caller = view.caller;
     this.#onError = onError;
+    this.#omitsInvalid = options.onError !== undefined;
     this.#contents = new MirrorContents(view.codec, maxBytes);
     this.#updater = new MirrorUpdater({
       ...view,
@@ -160,27 +163,27 @@ export class LiveMirror<V> implements Mirror<V> {
   }
 
   get size(): number {
-    return this.#read().values.size;
+    return this.#allValues().size;
   }
 
   get(key: string): V | undefined {
-    return this.#read().values.get(key);
+    return this.#valuesFor(key).get(key);
   }
 
   has(key: string): boolean {
-    return this.#read().values.has(key);
+    return this.#valuesFor(key).has(key);
   }
 
   keys() {
-    return this.#read().values.keys();
+    return this.#allValues().keys();
   }
 
   values() {
-    return this.#read().values.values();
+    return this.#allValues().values();
   }
 
   entries() {
-    return this.#read().values.entries();
+    return this.#allValues().entries();
   }
 
   [Symbol.iterator]() {
@@ -192,7 +195,7 @@ export class LiveMirror<V> implements Mirror<V> {
   }
 
   [inspect.custom](): unknown {
-    return this.#failure ?? new Map(this);
+    return this.#failure ?? new Map(this.#contents.values);
   }
 
   async sync(options?: CallOptions): Promise<void> {
@@ -225,6 +228,20 @@ export class LiveMirror<V> implements Mirror<V> {
   #read(): MirrorContents<V> {
     if (this.#failure !== undefined) throw this.#failure.error;
     return this.#contents;
+  }
+
+  /** @throws ClientError `CLIENT_DECODE_FAILED`, so that an invalid entry is not taken for none */
+  #valuesFor(key: string): ReadonlyMap<string, V> {
+    const { values, invalid } = this.#read();
+    const error = this.#omitsInvalid || invalid.size === 0 ? undefined : invalid.get(key);
+    if (error !== undefined) throw error;
+    return values;
+  }
+
+  /** @throws ClientError `CLIENT_DECODE_FAILED` of the first invalid entry */
+  #allValues(): ReadonlyMap<string, V> {
+    const [firstInvalid = ""] = this.#read().invalid.keys();
+    return this.#valuesFor(firstInvalid);
   }
 
   async #run(): Promise<void> {
