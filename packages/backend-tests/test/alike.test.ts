@@ -112,6 +112,20 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
     ]);
   });
 
+  test("deleteRange and take refuse a bound that is undefined beside one that is set", async () => {
+    const db = (await open())();
+    await db.put("k", 1);
+    for (const name of ["prefix", "gt", "gte", "lt", "lte", "start", "end"]) {
+      const range = { prefix: "k", gte: "k", [name]: undefined };
+      for (const options of [range, Object.create(range) as object]) {
+        await expect(db.deleteRange(options)).rejects.toThrow(`${name} is undefined`);
+        await expect(db.take(options)).rejects.toThrow(`${name} is undefined`);
+      }
+    }
+    await expect(db.deleteRange({ prefix: "k", lt: null as never })).rejects.toThrow(TypeError);
+    expect(await db.count({ prefix: "k", lt: undefined })).toBe(1);
+  });
+
   test("an update function that throws, hangs or mutates its argument does not affect other updates", async () => {
     const db = (await open())();
     await db.put("k", [], { ttlMs: 600_000 });

@@ -57,7 +57,13 @@ export function randomCall(seed: string): Call {
       { key: key(), value: value(), is: is() },
     ]);
   const bounds = () => ({
-    prefix: pick(["", "", "a", keyPrefix(["a"]), undefined]),
+    ...pick([
+      { prefix: "" },
+      { prefix: "a" },
+      { prefix: keyPrefix(["a"]) },
+      {},
+      { prefix: undefined },
+    ]),
     ...pick([{}, { gt: key() }, { gte: key() }]),
     ...pick([{}, { lt: key() }, { lte: key() }]),
   });

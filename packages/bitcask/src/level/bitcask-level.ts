@@ -1,4 +1,9 @@
-import { type AbstractChainedBatch, AbstractLevel } from "abstract-level";
+import { refuseUnsetBounds } from "@titan/kv-common";
+import {
+  type AbstractChainedBatch,
+  type AbstractClearOptions,
+  AbstractLevel,
+} from "abstract-level";
 import { pinDirectory } from "../api/adapter-directory.js";
 import { toTextRange } from "../api/atomic/range-walk.js";
 import { Bitcask } from "../api/bitcask.js";
@@ -37,6 +42,7 @@ import {
   toSyncMode,
 } from "./level-options.js";
 import { inFormat, type LevelFormat, type LevelKey, toStoredKey } from "./stored-key.js";
+import { Sublevel } from "./sublevel.js";
 
 /** What the database can do, for abstract-level and for plugins that ask. */
 const MANIFEST = {
@@ -108,7 +114,7 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   /**
    * Opens by itself, right after the constructor; operations until then wait.
    * @param location the store's directory
-   * @throws TypeError when `location` is not a non-empty string
+   * @throws TypeError when `location` is not a non-empty string, or is a URL
    */
   constructor(location: string, options?: ClassicOptions<KDefault, VDefault>) {
     if (typeof location !== "string" || location === "") {
@@ -160,6 +166,12 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   ): Promise<void> | AbstractChainedBatch<this, KDefault, VDefault> {
     // The number of arguments matters to abstract-level, even when they are undefined.
     return args.length === 0 ? super.batch() : super.batch(args[0], args[1] ?? {});
+  }
+
+  /** @throws TypeError for a bound that is `undefined`, which most encodings turn into a key */
+  override async clear<K = KDefault>(options?: AbstractClearOptions<K>): Promise<void> {
+    refuseUnsetBounds(options, "clear()");
+    return super.clear(options ?? {});
   }
 
   /** Resolves once every write that resolved before the call is on stable storage. */
@@ -252,6 +264,10 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
       const source = sourceOf(store, options);
       return Promise.all(keys.map(async (key) => source.has(toStoredKey(key))));
     });
+  }
+
+  protected _sublevel(name: string, options?: object): object {
+    return new Sublevel(this, name, options);
   }
 
   protected _snapshot(options: object): object {

@@ -14,7 +14,7 @@ import type { ScanOptions } from "../model/options.js";
 import type { SharedSnapshot } from "../shared/api/reads.js";
 import type { SharedBytes } from "../shared/api/signatures.js";
 import { BitcaskLevelError, toLevelError } from "./level-error.js";
-import { type LevelRange, toIteratorRange } from "./level-options.js";
+import { type LevelRange, toScanOptions } from "./level-options.js";
 import {
   fromStoredKey,
   inFormat,
@@ -51,7 +51,7 @@ export class SnapshotScan {
   constructor(store: LevelStore, request: IteratorRequest, hasValues: boolean) {
     const { limit, snapshot } = request;
     this.request = request;
-    this.#range = { ...toIteratorRange(request), consistent: request.consistent !== false };
+    this.#range = { ...toScanOptions(request), consistent: request.consistent !== false };
     this.#snapshot =
       snapshot?.source ??
       ("isRaw" in store ? store.snapshotForScan() : markAsScan(store.snapshot()));

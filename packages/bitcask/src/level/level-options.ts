@@ -1,5 +1,5 @@
 /** The options that the Level adapter adds to those of abstract-level. */
-import { misnamedOptionCheck, reasonOf, unknownOption } from "@titan/platform";
+import { misnamedOptionCheck, unknownOption } from "@titan/platform";
 import type {
   AbstractBatchDelOperation,
   AbstractBatchOptions,
@@ -92,36 +92,11 @@ export function toPutOptions(options: { sync?: unknown; ttlMs?: unknown }): PutO
   return { sync: toSyncMode(options.sync), ttlMs: options.ttlMs as number | undefined };
 }
 
-const checkExpiryNames = misnamedOptionCheck({ ttlMs: true }, "put()");
-const warnOfTtl = warningOnce(checkExpiryNames);
-
-/**
- * Rejects misnamed expiry options. `ttl` causes only a warning, since plugins such as level-ttl
- * implement it and pass it on.
- * @throws TypeError
- */
-export function assertNoOtherExpiry(options: object): void {
-  if (!("ttl" in options)) return checkExpiryNames(options);
-  const { ttl, ...others } = options;
-  checkExpiryNames(others);
-  warnOfTtl({ ttl: ttl ?? undefined });
-}
-
-/** Turns the first failure of a check into a warning, and ignores the later ones. */
-function warningOnce<T>(check: (options: T) => void): (options: T) => void {
-  let hasWarned = false;
-  return (options) => {
-    try {
-      if (!hasWarned) check(options);
-    } catch (error) {
-      hasWarned = true;
-      process.emitWarning(
-        `BitcaskLevel ignores an option: ${reasonOf(error)}`,
-        "TitanOptionWarning",
-      );
-    }
-  };
-}
+/** @throws TypeError for a misnamed expiry option */
+export const assertNoOtherExpiry: (options: object) => void = misnamedOptionCheck(
+  { ttlMs: true },
+  "put()",
+);
 
 /**
  * Two options are not passed on: abstract-level has its own `createIfMissing`, and it needs ordered
@@ -169,34 +144,14 @@ export type LevelRange = Pick<ScanOptions, "gt" | "gte" | "lt" | "lte" | "revers
 const BOUNDS = { gt: true, gte: true, lt: true, lte: true };
 const assertNoOtherBounds = misnamedOptionCheck(BOUNDS, "a range");
 
-function checkBounds(range: LevelRange): void {
-  assertNoOtherBounds(range);
-  if ("prefix" in range && range.prefix !== undefined)
-    throw unknownOption("prefix", BOUNDS, "a range");
-}
-
-const warnOfBounds = warningOnce(checkBounds);
-
 /**
  * Converts a Level range to scan options on stored keys.
  * @throws TypeError for misnamed bounds, since ignoring them would select the whole store
  */
 export function toScanOptions(range: LevelRange): ScanOptions {
-  checkBounds(range);
-  return toStoredRange(range);
-}
-
-/**
- * Like `toScanOptions`, but a misnamed bound causes only a warning if there is a valid one too. A
- * wrapper may derive bounds from its own options, such as `prefix`, and pass on both.
- */
-export function toIteratorRange(range: LevelRange): ScanOptions {
-  if ((range.gt ?? range.gte ?? range.lt ?? range.lte) === undefined) checkBounds(range);
-  else warnOfBounds(range);
-  return toStoredRange(range);
-}
-
-function toStoredRange(range: LevelRange): ScanOptions {
+  assertNoOtherBounds(range);
+  if ("prefix" in range && range.prefix !== undefined)
+    throw unknownOption("prefix", BOUNDS, "a range");
   const { gt, gte, lt, lte, reverse = false } = range;
   return {
     gte: gte === undefined ? undefined : toStoredKey(gte),

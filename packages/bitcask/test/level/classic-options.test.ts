@@ -57,21 +57,28 @@ test.each([null, 0, 1, true])(
   },
 );
 
-test("a ttl or prefix option that a wrapper passes through causes one warning each", async () => {
-  using warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+test("a ttl or prefix option is refused, since it would have no effect", async () => {
   await using db = level();
   const range = { prefix: "a", gte: "a", lt: "b" };
-  for (const key of ["a", "b"]) {
-    await db.put(key, "1", { ttl: 5 } as object);
-    expect(await db.keys(range).all()).toEqual(["a"]);
-  }
-  expect(warn.mock.calls.map(([message]) => message)).toEqual([
-    expect.stringContaining("use ttlMs"),
-    expect.stringContaining('"prefix"'),
-  ]);
+  await expect(db.put("a", "1", { ttl: 5 } as object)).rejects.toThrow("use ttlMs");
+  expect(await db.has("a")).toBe(false);
+  expect(() => db.keys(range)).toThrow('"prefix"');
   await expect(db.clear(range)).rejects.toThrow('"prefix"');
-  await expect(db.put("c", "1", { ttl: 5, EX: 5 } as object)).rejects.toThrow('"EX"');
+  await expect(db.put("c", "1", { EX: 5 } as object)).rejects.toThrow('"EX"');
 });
+
+test.each(["gt", "gte", "lt", "lte"])(
+  "clear refuses %s: undefined, also in sublevels",
+  async (name) => {
+    await using db = level();
+    const levels = [db, db.sublevel("a"), db.sublevel("a").sublevel("b")];
+    for (const one of levels) {
+      await one.put("k", "1");
+      await expect(one.clear({ [name]: undefined })).rejects.toThrow(`${name} is undefined`);
+    }
+    expect(await db.keys().all()).toHaveLength(3);
+  },
+);
 
 test.each([10, 100_000])(
   "highWaterMarkBytes limits an iterator's batch size with values of %i bytes",

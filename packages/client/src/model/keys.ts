@@ -80,18 +80,6 @@ export function toKeyRange(bounds: RangeBounds & HalfOpenBounds): KeyRange | und
   return { prefix, start: first, end: behind ?? NO_BYTES };
 }
 
-/** As {@link toKeyRange} for calls that delete: a variable left undefined must not mean "all". */
-export function toBoundedRange(
-  bounds: RangeBounds | undefined,
-  call: string,
-): KeyRange | undefined {
-  const { prefix, gt, gte, lt, lte } = bounds ?? {};
-  if ((prefix ?? gt ?? gte ?? lt ?? lte) === undefined) {
-    throw new TypeError(`${call} needs a prefix or a bound; { prefix: "" } selects all keys`);
-  }
-  return toKeyRange({ prefix, gt, gte, lt, lte });
-}
-
 /** The next key in byte order; undefined after the last key that there can be. */
 function successor(key: Uint8Array): Uint8Array | undefined {
   if (key.length < MAX_KEY_BYTES) return keyAfter(key);

@@ -174,10 +174,10 @@ export interface ScanOptions<Failure = Error> extends RangeOptions<Failure> {
   readonly consistent?: false | undefined;
 }
 
-/** At least one bound is required; `prefix: ""` means all keys. */
+/** At least one bound is required, and none may be `undefined`; `prefix: ""` means all keys. */
 export interface DeleteRangeOptions extends RangeBounds, CallOptions {}
 
-/** At least one bound is required; `prefix: ""` means all keys. */
+/** At least one bound is required, and none may be `undefined`; `prefix: ""` means all keys. */
 export interface TakeOptions<Failure = Error> extends RangeOptions<Failure> {
   /** Most keys to take, 1 to 1,000. Large values or other takers may make it fewer. @default 1 */
   readonly limit?: number | undefined;

@@ -58,3 +58,29 @@ export function checkPositive(value: number | undefined, name: string): void {
   if (value === undefined || (Number.isSafeInteger(value) && value > 0)) return;
   throw new RangeError(`${name} must be a positive integer: ${value}`);
 }
+
+/** `start` and `end` are the bounds of a watch, which a deletion refuses if they have a value. */
+const BOUND_NAMES = [...Object.keys(BOUNDS), "start", "end"];
+
+/**
+ * Checks the range of a call that deletes. A variable that was never set must not widen it.
+ * @throws TypeError if it has no bound, or one that is present but `undefined`
+ */
+export function checkDeletedRange(range: api.RangeBounds | undefined, call: string): void {
+  const given: Record<string, unknown> = Object(range);
+  const names = BOUND_NAMES.filter((name) => name in given);
+  if (names.every((name) => given[name] === undefined))
+    throw new TypeError(`${call} needs prefix, gt, gte, lt or lte; { prefix: "" } means all keys`);
+  refuseUnsetBounds(given, call);
+}
+
+/** @throws TypeError for a bound that is present but `undefined` */
+export function refuseUnsetBounds(range: object | undefined, call: string): void {
+  const given: Record<string, unknown> = Object(range);
+  const unset = BOUND_NAMES.find((name) => name in given && given[name] === undefined);
+  if (unset === undefined) return;
+  throw new TypeError(
+    `${unset} is undefined, so ${call} could remove more keys than you mean; ` +
+      "give it a value, or leave it out",
+  );
+}

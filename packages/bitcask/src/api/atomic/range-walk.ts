@@ -6,11 +6,17 @@
  * hidden from other takes. A *fence* makes later writes wait for a range deletion in progress.
  */
 
-import { AFTER_ALL_KEYS, BOUNDS, prefixEnd, type TextSpan } from "@titan/kv-common";
+import {
+  AFTER_ALL_KEYS,
+  BOUNDS,
+  checkDeletedRange,
+  prefixEnd,
+  type TextSpan,
+} from "@titan/kv-common";
 import type { OptionNames } from "@titan/platform";
 import { toSyncMode, WRITE_OPTIONS } from "../../engine/call-arguments.js";
 import { limitWrites } from "../../engine/call-deadline.js";
-import { BOUND_NAMES, toRange } from "../../engine/read/scan-range.js";
+import { toRange } from "../../engine/read/scan-range.js";
 import { deleteInBatches } from "../../engine/write/range-deletion.js";
 import type { QueuedRecord } from "../../engine/write/write-backlog.js";
 import { RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
@@ -40,11 +46,9 @@ export interface BoundedRange extends TextSpan {
   readonly reverse: boolean;
 }
 
-/** @throws TypeError when no bound is given: a forgotten one would empty the store */
-export function toBoundedRange(options: TakeOptions | undefined, call: string): BoundedRange {
-  if (!options || BOUND_NAMES.every((name) => options[name] === undefined)) {
-    throw new TypeError(`${call} needs prefix, gt, gte, lt or lte; { prefix: "" } means all keys`);
-  }
+/** The range of a call that deletes. @throws TypeError without a bound, or for an undefined one */
+export function toBoundedRange(options: TakeOptions, call: string): BoundedRange {
+  checkDeletedRange(options, call);
   return toTextRange(options);
 }
 

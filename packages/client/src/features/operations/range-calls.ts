@@ -1,11 +1,11 @@
 /** The calls on ranges of keys: reading, counting and deleting them. */
 import type * as kv from "@titan/kv-common";
-import { ORDERED_RANGE, skippingErrors } from "@titan/kv-common";
+import { checkDeletedRange, ORDERED_RANGE, skippingErrors } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { KeyValue, ScanRequest } from "@titan/proto";
 import { partlyDone } from "../../call/many.js";
 import type { ClientError } from "../../model/errors.js";
-import { BOUNDS, type Key, NO_BYTES, toBoundedRange, toKeyRange } from "../../model/keys.js";
+import { BOUNDS, type Key, NO_BYTES, toKeyRange } from "../../model/keys.js";
 import { freshness } from "../../model/messages.js";
 import { CALL_OPTIONS, checkFlag, checkOptional } from "../../model/options.js";
 import { QUORUM_OPTIONS, readQuorum, writeQuorum } from "../../model/quorum-options.js";
@@ -151,8 +151,9 @@ export async function count(view: RangeSource, given?: CountOptions): Promise<nu
 
 export async function deleteRange(view: View, options: DeleteRangeOptions): Promise<number> {
   checkOptions(options, DELETE_RANGE_OPTIONS, "deleteRange()");
+  checkDeletedRange(options, "deleteRange()");
   const { caller, keyspace } = view;
-  const range = toBoundedRange(options, "deleteRange()");
+  const range = toKeyRange(options);
   if (range === undefined) {
     caller.checkCallable(options);
     return 0;

@@ -1,10 +1,16 @@
 /** Implements `take`, which gives the first entries of a range to one caller. */
 import type * as kv from "@titan/kv-common";
-import { TAKE_OPTIONS, takeChecked, takeDecodable, takeHoldMs } from "@titan/kv-common";
+import {
+  checkDeletedRange,
+  TAKE_OPTIONS,
+  takeChecked,
+  takeDecodable,
+  takeHoldMs,
+} from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
 import type { KeyValue } from "@titan/proto";
 import type { ClientError } from "../../model/errors.js";
-import { type Key, toBoundedRange } from "../../model/keys.js";
+import { type Key, toKeyRange } from "../../model/keys.js";
 import { toCompare } from "../../model/messages.js";
 import { checkInteger, checkOptional } from "../../model/options.js";
 import type { CallOptions, Entry } from "../../model/requests.js";
@@ -24,6 +30,7 @@ export async function take<V, K extends Key>(
   given: TakeOptions,
 ): Promise<Entry<V, K>[]> {
   checkOptions(given, TAKE_OPTIONS, "take()");
+  checkDeletedRange(given, "take()");
   // The caller may reuse its object while this call waits. Options may also be inherited.
   const names = Object.keys(TAKE_OPTIONS) as (keyof TakeOptions)[];
   const options: TakeOptions = Object.fromEntries(names.map((name) => [name, given?.[name]]));
@@ -47,7 +54,7 @@ async function takeNow(
   options: TakeOptions,
   limits: CallOptions | undefined = options,
 ): Promise<KeyValue[]> {
-  const range = toBoundedRange(options, "take()");
+  const range = toKeyRange(options);
   const { reverse = false, limit = 1, holdMs } = options;
   if (typeof reverse !== "boolean") throw new TypeError("reverse must be true or false");
   const request = {

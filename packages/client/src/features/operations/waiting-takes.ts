@@ -5,7 +5,7 @@
  */
 import { WaitingTake } from "@titan/kv-common";
 import { Deadline } from "@titan/platform";
-import { type RangeBounds, toBoundedRange, toLatin1 } from "../../model/keys.js";
+import { type RangeBounds, toKeyRange, toLatin1 } from "../../model/keys.js";
 import type { Clock } from "../../model/ports.js";
 import type { View } from "../view/view.js";
 import { EventWatch } from "../watch/watch.js";
@@ -29,7 +29,7 @@ export function takeWithin<Taken>(
 }
 
 function groupOf(view: View, bounds: RangeBounds): WaitGroup {
-  const range = toBoundedRange(bounds, "take()");
+  const range = toKeyRange(bounds);
   const ends = range && [range.prefix, range.start, range.end].map((key) => toLatin1(key));
   const name = JSON.stringify([view.keyspace, ends]);
   const groups = groupsByCaller.get(view.caller) ?? new Map<string, WaitGroup>();
