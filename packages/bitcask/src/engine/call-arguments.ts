@@ -2,7 +2,6 @@
 
 import { CALL_OPTIONS, type CallOptions, checkPositive, ORDERED_RANGE } from "@titan/kv-common";
 import { checkOptions, isBytes, isRecord, type OptionNames } from "@titan/platform";
-import { warnOnce } from "@titan/platform/portable-checks";
 import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "../files/format/record-format.js";
 import { checkKey, checkValue } from "../model/bytes.js";
 import { notApplied } from "../model/errors.js";
@@ -84,10 +83,30 @@ export function toExpiry(
   if (expiresAtMs === undefined) return given;
   // The value is probably in seconds: read that way, this range covers the years 2001 to 2286.
   if (given >= 1e9 && given < 1e10 && time.now() > 1e12) {
-    const message = `expiresAtMs ${given} is in 1970, so the key has expired; multiply seconds by 1000`;
-    warnOnce(message, "TitanOptionWarning", "expiresAtMs");
+    throw new RangeError(
+      `expiresAtMs ${given} is in 1970, so the write would remove the key; multiply seconds by 1000`,
+    );
   }
   return Math.min(Math.max(1, time.fromWall(given)), Number.MAX_SAFE_INTEGER);
+}
+
+/** Reads each clock at most once, so that the keys of a call with the same TTL expire together. */
+class CallTime implements ExpiryTime {
+  readonly #time: ExpiryTime;
+  #nowMs: number | undefined;
+  #aheadMs: number | undefined;
+
+  constructor(time: ExpiryTime) {
+    this.#time = time;
+  }
+
+  now(): number {
+    return (this.#nowMs ??= this.#time.now());
+  }
+
+  fromWall(wallMs: number): number {
+    return wallMs + (this.#aheadMs ??= this.#time.fromWall(0));
+  }
 }
 
 /** Checks the operations of a batch against the store's limits and turns them into records. */
@@ -96,6 +115,7 @@ export function batchRecords(
   operations: readonly BatchOperation[],
 ): QueuedRecord[] {
   const { maxKeyBytes, maxValueBytes, maxBatchBytes } = options;
+  const callTime = new CallTime(time);
   const records: QueuedRecord[] = [];
   let bytes = 0;
   for (const operation of operations) {
@@ -107,7 +127,7 @@ export function batchRecords(
     if (operation.type === "put") {
       const { value } = operation;
       checkValue(value, maxValueBytes);
-      record = { key, value, expiresAt: toExpiry(operation, time) };
+      record = { key, value, expiresAt: toExpiry(operation, callTime) };
     } else if (operation.type === "delete") {
       record = { key, value: undefined, expiresAt: 0 };
     } else {

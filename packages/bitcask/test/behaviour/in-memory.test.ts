@@ -36,8 +36,8 @@ test("common mistakes in options, keys and expiry times get messages that name t
   await expect(Bitcask.open(MEMORY, { value: "json" } as object)).rejects.toThrow("are values, ");
   await using db = await Bitcask.open(MEMORY, TEXT);
   await expect(db.put(["a", 1] as never, "v")).rejects.toThrow("encodeKey()");
-  for (const key of ["a", "b"]) await db.put(key, "v", { expiresAtMs: 1_900_000_000 });
-  expect(warnings).toEqual([expect.stringContaining("multiply seconds by 1000")]);
+  const inSeconds = db.put("a", "v", { expiresAtMs: 1_900_000_000 });
+  await expect(inSeconds).rejects.toThrow("multiply seconds by 1000");
 });
 
 test("each adapter gets its own in-memory store, even after the working directory changes", async () => {

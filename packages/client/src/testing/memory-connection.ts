@@ -110,9 +110,10 @@ export class MemoryConnection implements Connection {
 
   #serve<Answer>(method: TestMethod, request: object, call: () => Answer): Answer {
     try {
-      this.#state.store.expire();
-      if (CALLS[method].isOnKeys) checkKind(this.#state, method, request);
-      return call();
+      return this.#state.store.serve(() => {
+        if (CALLS[method].isOnKeys) checkKind(this.#state, method, request);
+        return call();
+      });
     } catch (error) {
       throw toFailure(error, method);
     }

@@ -77,13 +77,17 @@ export class MemoryStore {
   readonly #tables = new Map<number, KeyTable>();
   readonly #listeners = new Set<() => void>();
   readonly #expiring = new SortedMap<PlacedEntry, number>(expiresBefore);
+  readonly #readClock: () => number;
+  /** The time of the call that is being served. */
+  #callMs: number | undefined;
 
   constructor(
     { shards, historyChanges }: { readonly shards: number; readonly historyChanges: number },
     /** Gives the time in whole milliseconds. */
-    readonly nowMs: () => number,
+    readClock: () => number,
   ) {
-    this.sessions = new MemorySessions(nowMs);
+    this.#readClock = readClock;
+    this.sessions = new MemorySessions(() => this.nowMs());
     this.#ranges = TokenRanges.even(shards);
     this.shards = Array.from(
       { length: shards },
@@ -165,6 +169,21 @@ export class MemoryStore {
     this.shardOf(key).record({ kind, keyspace, key, value: NO_BYTES, expiresAtMs: undefined });
     this.#notify();
     return true;
+  }
+
+  nowMs(): number {
+    return this.#callMs ?? this.#readClock();
+  }
+
+  /** Serves a call at one instant, as a shard does, so that keys with one TTL expire together. */
+  serve<Answer>(call: () => Answer): Answer {
+    this.#callMs = this.#readClock();
+    try {
+      this.expire();
+      return call();
+    } finally {
+      this.#callMs = undefined;
+    }
   }
 
   /** Removes what has expired. It must be called before anything is read or written. */

@@ -36,3 +36,27 @@ test("a scan accepts consistent: false, as the stores do, and refuses consistent
     expect((await client.keys({ consistent }).next()).value).toBe("a");
   await expect(client.keys({ consistent: true as never }).next()).rejects.toThrow(/snapshot/);
 });
+
+test("the keys that a batch or transaction gives the same TTL expire together", async () => {
+  let nowMs = 0;
+  let stepMs = 1;
+  const clock = { monotonicMs: () => (nowMs += stepMs), schedule: () => () => undefined };
+  await using server = createTestServer({ clock });
+  const client = server.client();
+  const puts = (prefix: string) =>
+    ["1", "2", "3"].map((at) => ({
+      type: "put" as const,
+      key: prefix + at,
+      value: "",
+      ttlMs: 1e6,
+    }));
+  await client.batch(puts("{a}"));
+  await client.batch(puts("b"));
+  await client.txn({ then: puts("{c}") });
+  stepMs = 0;
+  for (const prefix of ["{a}", "b", "{c}"]) {
+    const entries = await Promise.all(puts(prefix).map(({ key }) => client.getEntry(key)));
+    const ttls = entries.map((entry) => entry?.ttlMs);
+    expect(ttls, prefix).toEqual(Array(3).fill(ttls[0]));
+  }
+});

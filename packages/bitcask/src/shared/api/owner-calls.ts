@@ -29,7 +29,7 @@ import { incrementChecked, update } from "./optimistic.js";
 import { boundsOf } from "./reads.js";
 import { SharedWatch } from "./shared-watch.js";
 import { take } from "./take.js";
-import { ANY_TIME, transact } from "./txn.js";
+import { transact, wallTime } from "./txn.js";
 
 export function ownerBackend(handle: Handle): ByteBackend {
   return {
@@ -86,6 +86,7 @@ export function ownerBackend(handle: Handle): ByteBackend {
 }
 
 export function ownerBytes(handle: Handle): ByteStore {
+  const time = wallTime(handle);
   return {
     put: (key, value, options) =>
       handle.write(() => {
@@ -93,7 +94,7 @@ export function ownerBytes(handle: Handle): ByteStore {
         checkValue(value, handle.options.maxValueBytes);
         checkKey(key, handle.options.maxKeyBytes);
         const args = [toSent(key, "key"), toSent(value, "value"), handle.syncOf(options)] as const;
-        if (!options || toExpiry(options, ANY_TIME) === 0) return handle.call("put", args, options);
+        if (!options || toExpiry(options, time) === 0) return handle.call("put", args, options);
         return handle.call("put", [...args, options.ttlMs, options.expiresAtMs], options);
       }),
     delete: (key, options) =>
@@ -105,7 +106,7 @@ export function ownerBytes(handle: Handle): ByteStore {
     batch: (operations, options) =>
       handle.write(() => {
         checkCall(options, WRITE_OPTIONS, "batch()");
-        batchRecords({ options: handle.options, time: ANY_TIME }, operations);
+        batchRecords({ options: handle.options, time }, operations);
         const rows = operations.map((one) => {
           const put = one.type === "put" ? one : undefined;
           const value = put && toBytes(put.value, "value");

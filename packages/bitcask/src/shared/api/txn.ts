@@ -14,8 +14,10 @@ import type { LatestRead } from "../wire/protocol.js";
 import type { Handle } from "./handle.js";
 import { changeOptimistically } from "./optimistic.js";
 
-/** A dummy clock that is used only to validate expiry options. The owner computes the real expiry. */
-export const ANY_TIME: ExpiryTime = { now: () => 0, fromWall: (wallMs) => wallMs };
+/** The time by which a member validates expiry options. The owner computes the real expiry. */
+export function wallTime({ options }: Handle): ExpiryTime {
+  return { now: () => Math.floor(options.clock.wallMs()), fromWall: (wallMs) => wallMs };
+}
 
 export function transact(
   handle: Handle,
@@ -51,9 +53,9 @@ export function transact(
 }
 
 /** Checks the writes against the store's limits, and drops the fields that deletions ignore. */
-function checkSteps({ options }: Handle, steps: readonly Step[]): Step[] {
+function checkSteps(handle: Handle, steps: readonly Step[]): Step[] {
   const writes = steps.filter((one) => one.type !== "get");
-  batchRecords({ options, time: ANY_TIME }, writes);
+  batchRecords({ options: handle.options, time: wallTime(handle) }, writes);
   return steps.map((one) => (one.type === "put" ? one : { type: one.type, key: one.key }));
 }
 
