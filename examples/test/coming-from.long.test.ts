@@ -7,7 +7,7 @@ import { Bitcask } from "@titan/bitcask";
 import { BitcaskLevel } from "@titan/bitcask/level";
 import { ClassicLevel } from "classic-level";
 import { open } from "lmdb";
-import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 
 const guide = readFileSync(join(import.meta.dirname, "../../docs/guide/coming-from.md"), "utf8");
 const programs = Array.from(guide.matchAll(/```js\n(.*?)```/gs), ([, code = ""]) => code);
@@ -19,13 +19,10 @@ beforeEach(() => {
   return () => rmSync(cwd, { recursive: true });
 });
 
-/** Opens the old directory by mistake, twice, and then follows the warning. */
+/** Opens the old directory by mistake, and then follows the error's advice. */
 async function migrate(directory: string, kind: string): Promise<void> {
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-  onTestFinished(() => warn.mockRestore());
-  for (const _ of [1, 2]) await (await Bitcask.open(join(cwd, directory))).close();
-  const message = new RegExp(`${kind}.* not read.*coming-from\\.md#copy-the-data`);
-  expect(warn.mock.calls).toEqual([[expect.stringMatching(message), "TitanDirectoryWarning"]]);
+  const message = new RegExp(`${kind}.* cannot read.*coming-from\\.md#copy-the-data`);
+  await expect(Bitcask.open(join(cwd, directory))).rejects.toThrow(message);
   const program = programs.find((code) => code.includes(`"./${directory}"`)) ?? "";
   execFileSync(process.execPath, ["--input-type=module", "-e", program], { cwd });
 }

@@ -111,8 +111,10 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   /**
    * Opens the store in `directory`, creating it unless `createIfMissing` is off. With `values` or
    * `keys` it is a {@link TypedBitcask}; without them, a store of bytes. `":memory:"` opens a new
-   * store in memory, which lasts until it is closed.
-   * @throws BitcaskError `BITCASK_LOCKED`, `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT`,
+   * store in memory, which lasts until it is closed. With `encryption`, it first encrypts the files
+   * that were written without a key.
+   * @throws TypeError for a URL; BitcaskError `BITCASK_INCOMPATIBLE` for another database's
+   *   directory, `BITCASK_LOCKED`, `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT`,
    *   `BITCASK_NOT_FOUND`, `BITCASK_ACCESS_DENIED`, `BITCASK_DISK_FULL`, `BITCASK_INDEX_FULL`,
    *   `BITCASK_INCOMPLETE_COPY`, `BITCASK_ENCRYPTION_KEY_MISSING`, `BITCASK_ENCRYPTION_KEY_WRONG`,
    *   `BITCASK_TOO_MANY_FILES`, `BITCASK_READ_FAILED`, `BITCASK_WRITE_FAILED`,

@@ -17,7 +17,7 @@ export type BitcaskErrorCode =
   | "BITCASK_LOCKED"
   /** The process that served a shared store ended during a write, whose outcome is "unknown". */
   | "BITCASK_OWNER_LOST"
-  /** Another process shares the store with conflicting options, or another protocol version. */
+  /** The directory holds another database, or another process shares the store with conflicting options or another protocol version. */
   | "BITCASK_INCOMPATIBLE"
   /** The directory was written by a newer release, or needs a feature this one does not know. */
   | "BITCASK_NEWER_FORMAT"

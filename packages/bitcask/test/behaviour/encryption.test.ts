@@ -139,7 +139,7 @@ describe.each(INDEX_MODES)("an encrypted store with a %s index", (mode) => {
     await both.put("secret-two", "2");
     expect(new Set(asked)).toEqual(new Set([1, 2]));
     const ids = new Set(both.stats().files.map(({ encryptionKeyId }) => encryptionKeyId));
-    expect(ids).toEqual(new Set([undefined, 1, 2]));
+    expect(ids).toEqual(new Set([1, 2]));
     const liveBefore = both.stats().keys;
     await both.merge();
     expect(both.stats().files.every(({ encryptionKeyId }) => encryptionKeyId === 2)).toBe(true);
@@ -206,6 +206,79 @@ describe.each(INDEX_MODES)("an encrypted store with a %s index", (mode) => {
     });
     const report = await verify(DIRECTORY, { ...ONE, ports: { fileSystem: fixture.fileSystem } });
     expect(report.damages).toMatchObject([{ kind: "data", offset: 64 }]);
+  });
+});
+
+describe.each(INDEX_MODES)("a store with a %s index that gets its first key", (mode) => {
+  const options = { ...ONE, ...NOTE };
+
+  async function unencrypted(): Promise<ModeFixture> {
+    const fixture = new ModeFixture(mode);
+    await using db = await fixture.open({ ...NOTE, minImagedKeys: 0 } as BitcaskOptions);
+    await fill(db, 40);
+    await db.delete("secret-key-3");
+    return fixture;
+  }
+
+  async function expectEncrypted(fixture: StoreFixture): Promise<void> {
+    await using db = await fixture.open(options);
+    const readable = (name: string) => contentsOf(fixture, fixture.path(name)).includes("secret");
+    expect(fixture.names().filter(readable)).toEqual([]);
+    expect(Buffer.concat(await collect(db.backup())).includes("secret")).toBe(false);
+    expect([await db.count(), text(await db.get("secret-key-7"))]).toEqual([39, "secret value 7"]);
+  }
+
+  test("has no readable file once it is open", async () => {
+    const fixture = await unencrypted();
+    expect(fixture.names().some((name) => /\.(run|image)$/.test(name))).toBe(true);
+    for (const name of ["holds", `receipts.${"0".repeat(16)}.1`, `lock.${"1".repeat(16)}`])
+      await fixture.write(name, Buffer.from("secret"));
+    await expectEncrypted(fixture);
+  });
+
+  test("is not changed by a read-only opening", async () => {
+    const fixture = await unencrypted();
+    const before = bytesOnDisk(fixture);
+    await (await fixture.open({ ...options, readOnly: true })).close();
+    expect(bytesOnDisk(fixture).equals(before)).toBe(true);
+  });
+
+  test.each(["rename", "unlink"] as const)("continues after a crash at any %s", async (call) => {
+    for (let step = 0, isDone = false; !isDone; step++) {
+      const fixture = await unencrypted();
+      const { fileSystem } = fixture;
+      const original = fileSystem[call].bind(fileSystem);
+      let left = step;
+      const crashed = new Promise<false>((resolve) => {
+        fileSystem[call] = (...paths: string[]) => {
+          if (left-- > 0) return Reflect.apply(original, undefined, paths) as Promise<void>;
+          resolve(false);
+          return new Promise(() => undefined);
+        };
+      });
+      isDone = await Promise.race([crashed, fixture.open(options).then(() => true)]);
+      fixture.cutPower();
+      await expectEncrypted(fixture);
+    }
+  });
+
+  test("fails to open on a full disk, stays readable, and continues once there is room", async () => {
+    const fixture = await unencrypted();
+    await (await fixture.open({ ...options, encryptsOnOpening: false } as BitcaskOptions)).close();
+    const { fileSystem } = fixture;
+    const open = fileSystem.open.bind(fileSystem);
+    fileSystem.open = (path, how) =>
+      path.includes(".data") && how === "create-exclusive"
+        ? Promise.reject(Object.assign(new Error("no space"), { code: "ENOSPC" }))
+        : open(path, how);
+    await expect(fixture.open(options)).rejects.toMatchObject({
+      code: "BITCASK_DISK_FULL",
+      message: expect.stringContaining("could not all be encrypted"),
+    });
+    await using reader = await fixture.open({ ...options, readOnly: true });
+    expect(await reader.count()).toBe(39);
+    fileSystem.open = open;
+    await expectEncrypted(fixture);
   });
 });
 

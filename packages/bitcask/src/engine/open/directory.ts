@@ -72,7 +72,7 @@ export async function assertNoStoreNamedMemory(fileSystem: FileSystem): Promise<
     if (["EACCES", "EMFILE", "ENFILE", "EIO"].includes(posixCode(error) ?? "")) throw error;
     return [];
   });
-  if (!names.some((name) => name === MANIFEST_NAME || DATA_NAME.test(name))) return;
+  if (!names.some(isStoreFile)) return;
   const message =
     `"${MEMORY}" is a new store in memory, but there is a store in the directory ${directory}; ` +
     `open it as "./${MEMORY}", or move it away`;
@@ -81,7 +81,7 @@ export async function assertNoStoreNamedMemory(fileSystem: FileSystem): Promise<
 
 /**
  * Resolves `path` now, because the working directory may change while it is used.
- * @throws TypeError for ":memory:"
+ * @throws TypeError for ":memory:" or a URL
  */
 export function absolutePath(fileSystem: FileSystem, path: string): string {
   if (path === MEMORY) {
@@ -90,22 +90,22 @@ export function absolutePath(fileSystem: FileSystem, path: string): string {
         `Bitcask.open() creates; for a directory of that name, write "./${MEMORY}"`,
     );
   }
-  warnOfUrl(path);
+  refuseUrl(path);
   return fileSystem.resolve?.(path) ?? path;
 }
 
-/** The warning shows only the scheme, since the rest of a URL may hold a password. */
-function warnOfUrl(path: string): void {
+/** The error shows only the scheme, since the rest of a URL may hold a password. */
+function refuseUrl(path: string): void {
   const scheme = URL_SCHEME.exec(path)?.[0];
   if (scheme === undefined) return;
   const advice =
     scheme.toLowerCase() === "file:"
       ? "Convert it with fileURLToPath()"
       : "To connect to a cluster, use TitanClient from @titan/client";
-  const message =
-    `the path that begins with "${scheme}" looks like a URL, but is used as the name of a local ` +
-    `directory. ${advice}. If you mean that directory, begin the path with "./"`;
-  process.emitWarning(message, "TitanDirectoryWarning");
+  throw new TypeError(
+    `the path that begins with "${scheme}" is a URL, but a store needs a local directory. ` +
+      `${advice}. For a directory of that name, begin the path with "./"`,
+  );
 }
 
 /** Makes sure that the directory is there. @throws BitcaskError `BITCASK_NOT_FOUND` */
@@ -164,7 +164,6 @@ export async function prepareDirectory(
     throw corruption(message, path);
   }
   if (!options.createIfMissing) throw noStore(directory, " and createIfMissing is off");
-  warnOfOtherDatabase(directory, names);
   const manifest: Manifest = {
     storeId: randomHex(options.random, 32),
     generation: 0,
@@ -187,14 +186,27 @@ export async function prepareDirectory(
   return { manifest, names };
 }
 
-function warnOfOtherDatabase(directory: string, names: readonly string[]): void {
+/**
+ * Refuses to create an empty store beside another database. It must be called before the directory
+ * is locked, since the lock is a file too.
+ * @throws BitcaskError `BITCASK_INCOMPATIBLE`
+ */
+export async function refuseOtherDatabase(
+  fileSystem: FileSystem,
+  directory: string,
+): Promise<void> {
+  const names = await fileSystem.list(directory);
   const isLevel = names.includes("CURRENT") && names.some((name) => /^MANIFEST-\d+$/.test(name));
-  if (!isLevel && !names.includes("data.mdb")) return;
+  if (!(isLevel || names.includes("data.mdb")) || names.some(isStoreFile)) return;
   const message =
-    `${directory} holds ${isLevel ? "a LevelDB or RocksDB" : "an LMDB"} database, whose data is ` +
-    "not read: an empty store is created beside it. To copy the data, see " +
+    `${directory} holds ${isLevel ? "a LevelDB or RocksDB" : "an LMDB"} database, which Titan ` +
+    "cannot read. Choose another directory, and to copy the data into it, see " +
     "https://github.com/titan-kv/titan/blob/main/docs/guide/coming-from.md#copy-the-data";
-  process.emitWarning(message, "TitanDirectoryWarning");
+  throw new BitcaskError({ code: "BITCASK_INCOMPATIBLE", message, file: directory });
+}
+
+function isStoreFile(name: string): boolean {
+  return name === MANIFEST_NAME || DATA_NAME.test(name);
 }
 
 /** The files in the directory that are not part of the store. */
