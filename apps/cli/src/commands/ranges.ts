@@ -94,7 +94,12 @@ async function take(context: CommandContext, text: string | undefined, flags: Ta
     throw new UsageError('give a prefix, --start or --end; the prefix "" means all keys');
   }
   if (limit > MAX_TAKE) throw new UsageError(`--limit must be at most ${MAX_TAKE}`);
-  const entries = await client.take({ ...call, prefix, gte, lt, limit, reverse, holdMs, waitMs });
+  const range = {
+    ...(prefix !== undefined && { prefix }),
+    ...(gte !== undefined && { gte }),
+    ...(lt !== undefined && { lt }),
+  };
+  const entries = await client.take({ ...call, ...range, limit, reverse, holdMs, waitMs });
   try {
     for (const entry of entries) await print.entry(entry);
     await print.streams.finish();
