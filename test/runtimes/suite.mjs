@@ -216,6 +216,32 @@ const CLUSTER = {
     await kill(server);
   },
 
+  async "a certificate that names another host is refused"() {
+    const { TitanClient } = await import("@titan/client");
+    const file = (name) => join(SCRATCH, "other-certs", name);
+    await titan("certs", "ca", "--dir", "other-certs");
+    await titan("certs", "node", "other", "other.example", "--dir", "other-certs");
+    const [address] = await freeAddresses(1);
+    const server = await startServer(
+      "other",
+      ...["--grpc-addr", address, "--tls-server-name", "other.example"],
+      ...["--tls-ca-file", file("ca.crt"), "--tls-cert-file", file("node-other.crt")],
+      ...["--tls-key-file", file("node-other.key")],
+    );
+    const open = (endpoint, serverName) =>
+      new TitanClient({ endpoints: [endpoint], tls: { caFile: file("ca.crt"), serverName } });
+    const informed = open(address, "other.example");
+    await informed.put("a", "right", LONG_TIMEOUT);
+    for (const endpoint of [address, address.replace("127.0.0.1", "localhost")]) {
+      const client = open(endpoint);
+      await rejects(client.put("a", "wrong"));
+      await client.close();
+    }
+    strictEqual(await informed.get("a", LONG_TIMEOUT), "right");
+    await informed.close();
+    await kill(server);
+  },
+
   async "the HTTP API and the fetch client"() {
     const { TitanClient } = await import("@titan/client/fetch");
     const [address, api] = await freeAddresses(2);

@@ -20,6 +20,18 @@ export const TLS_PROTOCOL = {
   ].join(":"),
 } as const;
 
+/** These versions of Bun do not always compare a certificate's names with the host. */
+const CARELESS_BUN = /^(0\.|1\.[0-2]\.|1\.3\.(\d|1[0-2])\b)/;
+
+/** @throws RangeError on a runtime that would accept a certificate that names another host */
+export function checkTlsRuntime(): void {
+  const version = process.versions["bun"];
+  if (version === undefined || !CARELESS_BUN.test(version)) return;
+  throw new RangeError(
+    `TLS needs Bun 1.3.13 or later, because Bun ${version} accepts a certificate that names another host`,
+  );
+}
+
 /** PEM text, and what error messages call it. */
 export interface Pem {
   readonly text: string;

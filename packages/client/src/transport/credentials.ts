@@ -12,6 +12,7 @@ import {
 } from "@titan/platform";
 import { HIDDEN } from "@titan/platform/secrets";
 import {
+  checkTlsRuntime,
   type Pem,
   parseCertificates,
   parseKeyPair,
@@ -37,9 +38,10 @@ export class Credentials {
   #loaded: string | undefined;
   #renewal: Promise<void> | undefined;
 
-  /** @throws RangeError for a token, certificate or key that cannot be read or used */
+  /** @throws RangeError for a token, certificate or key that cannot be read or used, or an unsafe runtime */
   constructor(options: ResolvedCredentials) {
     this.#options = options;
+    if (options.tls !== undefined && options.tls.insecureSkipVerify !== true) checkTlsRuntime();
     this.#loadCertificates();
     const { token } = options;
     if (typeof token !== "function") this.#loadToken(token);
