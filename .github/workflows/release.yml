@@ -35,7 +35,7 @@ jobs:
   npm:
     needs: test
     runs-on: ubuntu-latest
-    timeout-minutes: 20
+    timeout-minutes: 30
     environment: npm
     permissions:
       contents: read

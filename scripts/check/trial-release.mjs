@@ -81,9 +81,16 @@ class Owner {
     deepStrictEqual(await this.published(), before);
     await this.#registry.acceptOnly(Infinity);
     // With `-s`, npm would print no code of an error.
-    const repeated = this.type("npm run -s release");
-    strictEqual(repeated.match(/the registry does not show it/g)?.length, 2);
+    throws(
+      () => this.type("npm run -s release -- --wait=0"),
+      ({ stdout, stderr }) => {
+        strictEqual(stdout.match(/the registry does not show it/g)?.length, 2);
+        match(stderr, /has accepted @titan\/.*, but still hides them/);
+        return true;
+      },
+    );
     await this.#registry.reveal();
+    this.type("node scripts/release/publish.mjs --wait=0");
     const added = (await this.published()).filter((one) => !before.includes(one));
     const tags = this.type("git tag --points-at=HEAD --list @titan/*").split("\n");
     deepStrictEqual(tags.toSorted(), added.toSorted());
