@@ -57,8 +57,10 @@ const MAX_STALLS = 3;
 
 interface UnfinishedBase {
   readonly name: string;
-  /** The number of attempts since the last one that copied any data. */
+  /** The number of attempts since the last one that got further than all before it. */
   stalls: number;
+  /** The most keys that an attempt has reached. The next may have to copy some of them again. */
+  mostKeys?: number;
   /** The cuts left to wait for before resuming. Set only if another process began the base. */
   cutsToWait?: number;
 }
@@ -253,7 +255,9 @@ export class BaseKeeper {
     const storage = store.baseStorage(base.name);
     const onProgress = (progress: BackupProgress): void => {
       this.copying = progress;
-      if (progress.phase === "backup") base.stalls = 0;
+      if (progress.phase !== "backup" || progress.keys <= (base.mostKeys ?? 0)) return;
+      base.mostKeys = progress.keys;
+      base.stalls = 0;
     };
     if (!more.resume || (await unlessDamaged(store.baseSize(base.name))) === undefined) {
       const own = { ...options, ...more, onProgress };

@@ -1,12 +1,19 @@
 /** One HTTP exchange with S3, and the XML of its response. */
 
-import { type IncomingMessage, request as plainRequest } from "node:http";
+import { type ClientRequest, type IncomingMessage, request as plainRequest } from "node:http";
 import { request as secureRequest } from "node:https";
 import { parseXml, XmlElement } from "@rgrove/parse-xml";
 import { onAbort, posixCode, reasonOf } from "@titan/platform";
 
 /** A page of 1,000 keys of 1,024 bytes, each percent-encoded, is about 3.5 MiB. */
 const MAX_XML_BYTES = 16 * 1024 * 1024;
+/**
+ * A larger body waits for `100 Continue`. A store that refuses a request while its body is being
+ * sent may reset the connection, which loses the reason.
+ */
+const ASK_FIRST_BYTES = 1024 * 1024;
+/** Not every server or proxy sends `100 Continue`. */
+const CONTINUE_WITHIN_MS = 1_000;
 const TRANSIENT_CODES = new Set([
   "BadDigest",
   "ConditionalRequestConflict",
@@ -86,10 +93,14 @@ export function connectionFailure(error: unknown): RequestFailure {
 }
 
 /** Redirects are not followed. @throws RequestFailure unless the status is 2xx */
-export async function exchange(one: Exchange): Promise<IncomingMessage> {
+export async function exchange(
+  one: Exchange,
+  asksFirst: boolean = sizeOf(one.body) > ASK_FIRST_BYTES,
+): Promise<IncomingMessage> {
   const { method, url, body, ca, idleMs, signal } = one;
   const length = method === "GET" || method === "DELETE" ? {} : { "content-length": sizeOf(body) };
-  const options = { method, headers: { ...one.headers, ...length }, ca, timeout: idleMs };
+  const headers = { ...one.headers, ...length, ...(asksFirst && { expect: "100-continue" }) };
+  const options = { method, headers, ca, timeout: idleMs };
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     let received: IncomingMessage | undefined;
     const request = (url.startsWith("https:") ? secureRequest : plainRequest)(url, options);
@@ -105,11 +116,37 @@ export async function exchange(one: Exchange): Promise<IncomingMessage> {
       received = message.on("error", () => {});
       resolve(message);
     });
-    for (const chunk of body) request.write(chunk);
-    request.end();
+    sendBody(request, body, asksFirst);
   });
   if ((response.statusCode ?? 0) < 300) return response;
-  throw failureOf(response, parse(await readText(response).catch(() => "")));
+  const failure = failureOf(response, parse(await readText(response).catch(() => "")));
+  if (asksFirst && failure.status === 417) return exchange(one, false);
+  throw failure;
+}
+
+function sendBody(request: ClientRequest, body: readonly Uint8Array[], asksFirst: boolean): void {
+  const send = (): void => {
+    for (const chunk of body) request.write(chunk);
+    request.end();
+  };
+  if (!asksFirst) return send();
+  const stopWaiting = (): void => {
+    clearTimeout(timer);
+    request.off("continue", proceed).off("response", giveUp);
+  };
+  const proceed = (): void => {
+    stopWaiting();
+    send();
+  };
+  const giveUp = (response: IncomingMessage): void => {
+    if ((response.statusCode ?? 0) < 300) return proceed();
+    stopWaiting();
+    // The server may still expect the body, so the connection cannot be used again.
+    response.once("close", () => request.destroy());
+  };
+  const timer = setTimeout(proceed, CONTINUE_WITHIN_MS);
+  request.on("continue", proceed).on("response", giveUp).once("close", stopWaiting);
+  request.flushHeaders();
 }
 
 /**

@@ -104,9 +104,19 @@ export function bucketUrl(settings: S3Settings, bucket: string, region: string):
     : `${protocol}//${bucket}.${host}${base}`;
 }
 
+/** The domains of AWS's separate partitions, by the prefix of their regions. */
+const AWS_DOMAINS = [
+  ["cn-", "amazonaws.com.cn"],
+  ["eusc-", "amazonaws.eu"],
+  ["us-iso-", "c2s.ic.gov"],
+  ["us-isob-", "sc2s.sgov.gov"],
+  ["us-isof-", "csp.hci.ic.gov"],
+  ["eu-isoe-", "cloud.adc-e.uk"],
+] as const;
+
 function awsEndpoint(service: string, region: string): URL {
-  const suffix = region.startsWith("cn-") ? ".cn" : "";
-  return new URL(`https://${service}.${region}.amazonaws.com${suffix}`);
+  const domain = AWS_DOMAINS.find(([prefix]) => region.startsWith(prefix))?.[1] ?? "amazonaws.com";
+  return new URL(`https://${service}.${region}.${domain}`);
 }
 
 /** Checks a value for an HTTP header, whose own validation would quote it and not name it. */

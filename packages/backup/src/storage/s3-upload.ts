@@ -202,16 +202,27 @@ class Upload implements ObjectWriter {
         uploadId && COMPLETED,
       );
     const etag = this.#found?.etag;
-    try {
-      await send(etag === undefined ? { "if-none-match": "*" } : { "if-match": etag }).catch(
-        (error: unknown) => (isUnsupported(error) ? send({}) : Promise.reject(error as Error)),
-      );
-    } catch (error) {
-      if (!isAnswer(error, 412, "PreconditionFailed", "NoSuchUpload", "NoSuchKey")) throw error;
-      const facts = await describeObject(this.#client, this.#key, signal);
-      // A writer that resumes may have completed this upload without its last parts.
-      const size = uploadId === undefined ? this.#buffered : this.#sentBytes;
-      if (facts?.writer !== this.#writer || facts.size !== size) throw this.#conflict();
+    // Ceph and DigitalOcean Spaces compare the ETag without its quotes.
+    const spellings = etag === undefined ? [] : [...new Set([etag, etag.replaceAll('"', "")])];
+    for (;;) {
+      const spelling = spellings.shift();
+      try {
+        await send(
+          spelling === undefined ? { "if-none-match": "*" } : { "if-match": spelling },
+        ).catch((error: unknown) =>
+          isUnsupported(error) ? send({}) : Promise.reject(error as Error),
+        );
+        break;
+      } catch (error) {
+        if (!isAnswer(error, 412, "PreconditionFailed", "NoSuchUpload", "NoSuchKey")) throw error;
+        const facts = await describeObject(this.#client, this.#key, signal);
+        // A writer that resumes may have completed this upload without its last parts.
+        const size = uploadId === undefined ? this.#buffered : this.#sentBytes;
+        if (facts?.writer === this.#writer && facts.size === size) break;
+        const isUnchanged = etag !== undefined && facts?.etag === etag;
+        if (!isUnchanged || !isAnswer(error, 412, "PreconditionFailed")) throw this.#conflict();
+        if (spellings.length === 0) throw this.#refusedCondition();
+      }
     }
     if (uploadId === undefined) return;
     // A request to start the upload may have been repeated after it had succeeded.
@@ -235,6 +246,11 @@ class Upload implements ObjectWriter {
   async #abort(uploadId: string, signal?: AbortSignal): Promise<void> {
     const request = { action: "abort the upload of", key: this.#key, query: { uploadId }, signal };
     await this.#client.xml({ ...request, method: "DELETE" }).catch(ifNoUpload);
+  }
+
+  #refusedCondition(): BackupError {
+    const message = `cannot continue ${this.#client.urlOf(this.#key)}: the store refuses a conditional write (If-Match), although the object is unchanged; start a new backup`;
+    return new BackupError("BACKUP_IO", message);
   }
 
   #conflict(): BackupError {

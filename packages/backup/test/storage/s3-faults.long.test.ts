@@ -40,6 +40,7 @@ describe("S3 settings", () => {
 
   test.each([
     ["abc", {}, "https://abc.s3.us-east-1.amazonaws.com"],
+    ["a.b", { AWS_REGION: "eusc-de-east-1" }, "https://s3.eusc-de-east-1.amazonaws.eu/a.b"],
     ["a.b", { AWS_DEFAULT_REGION: "cn-north-1" }, "https://s3.cn-north-1.amazonaws.com.cn/a.b"],
     [
       "abc",

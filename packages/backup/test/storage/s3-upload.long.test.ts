@@ -110,3 +110,29 @@ test("an upload is completed without its condition if the store answers 400 NotI
   expect([mock.calls.filter(isCompletion).length, mock.uploads.size]).toEqual([2, 0]);
   expect(mock.objects.get("top/k")?.bytes.equals(DATA)).toBe(true);
 });
+
+/** Continues the small object `k` in a store that passes `If-Match` through `change`. */
+async function appendTo(mock: MockS3, change: (etag: string) => string): Promise<void> {
+  await mock.storage().write("k", Buffer.from("old"));
+  mock.fault = ({ headers }, serve) => {
+    if (headers["if-match"] !== undefined) headers["if-match"] = change(headers["if-match"]);
+    return serve();
+  };
+  const writer = await mock.storage().openWriter("k");
+  await writer.keep(3);
+  await writer.write(Buffer.from("er"));
+  await writer.finish();
+}
+
+test("an upload continues in a store that compares ETags without their quotes", async () => {
+  const mock = await MockS3.start();
+  await appendTo(mock, (etag) => `"${etag}"`);
+  expect(String(mock.objects.get("top/k")?.bytes)).toBe("older");
+});
+
+test("a store that refuses every If-Match is not taken for another writer", async () => {
+  const mock = await MockS3.start();
+  await expect(appendTo(mock, () => "other")).rejects.toThrow("(If-Match), although the object");
+  expect(mock.calls.filter(({ headers }) => "if-match" in headers)).toHaveLength(2);
+  expect(String(mock.objects.get("top/k")?.bytes)).toBe("old");
+});
