@@ -47,3 +47,17 @@ test("a failure of the last export is logged", async () => {
   await spans.flush();
   expect(lines).toMatchObject([{ level: "warn", error: { message: "401" } }]);
 });
+
+test.each([
+  ["put", "OK", "grpc", "titan.v1.KvService/Put", "OK"],
+  ["whoAmI", "NO_LEADER", "grpc", "titan.v1.AccessService/WhoAmI", "UNAVAILABLE"],
+  ["peer.write", "CANCELLED", "titan", "peer.write", "CANCELLED"],
+])("the span of %s follows the conventions for RPC", (method, code, system, name, status) => {
+  const onEnd = vi.fn<SpanProcessor["onEnd"]>();
+  spansWith({ onEnd }).spans.serve(method, undefined, 0)?.end(1, code, {});
+  expect(onEnd.mock.calls[0]?.[0].attributes).toMatchObject({
+    "rpc.system.name": system,
+    "rpc.method": name,
+    "rpc.response.status_code": status,
+  });
+});

@@ -15,6 +15,8 @@ import {
   trace,
 } from "@opentelemetry/api";
 import { type Clock, within } from "@titan/platform";
+import { CALLS, SERVICES } from "@titan/proto";
+import { KV_ERRORS, type KvErrorCode } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import { VERSION } from "../../model/version.js";
 
@@ -115,9 +117,9 @@ export class Spans {
     const remote = parseTraceparent(traceparent);
     const parent = remote ? trace.setSpanContext(ROOT_CONTEXT, remote) : ROOT_CONTEXT;
     const startTime = this.#originMs + atMs;
-    const options = { kind: SpanKind.SERVER, startTime, attributes: { "rpc.method": method } };
+    const options = { kind: SpanKind.SERVER, startTime, attributes: rpcAttributes(method) };
     const span = this.#tracer.start(`titan.${method}`, options, parent);
-    return span.isRecording() ? new OpenSpan(this.#tracer, span, this.#originMs) : undefined;
+    return span.isRecording() ? new OpenSpan(this.#tracer, span, this.#originMs, true) : undefined;
   }
 }
 
@@ -126,8 +128,11 @@ export class OpenSpan {
   readonly #tracer: GuardedTracer;
   readonly #span: Span;
   readonly #originMs: number;
+  /** Whether it is the span of a whole call, and not of one of its steps. */
+  readonly #isCall: boolean;
 
-  constructor(tracer: GuardedTracer, span: Span, originMs: number) {
+  constructor(tracer: GuardedTracer, span: Span, originMs: number, isCall = false) {
+    this.#isCall = isCall;
     this.#tracer = tracer;
     this.#span = span;
     this.#originMs = originMs;
@@ -152,12 +157,29 @@ export class OpenSpan {
   /** Only the code of an error is recorded, because its message may quote a key. */
   end(atMs: number, code: string, attributes: Attributes): void {
     this.#span.setAttributes(attributes);
+    if (this.#isCall) this.#span.setAttribute("rpc.response.status_code", statusOf(code));
     // Every watch ends by being cancelled, which is no failure of the node.
     if (code !== "OK" && code !== "CANCELLED") {
       this.#span.setAttribute("error.type", code).setStatus({ code: SpanStatusCode.ERROR });
     }
     this.#tracer.end(this.#span, this.#originMs + atMs);
   }
+}
+
+/**
+ * What OpenTelemetry's conventions for RPC require at the start of a call. A call over HTTP counts as
+ * the gRPC method that serves it. Calls between nodes have a protocol of their own.
+ */
+function rpcAttributes(method: string): Attributes {
+  if (!Object.hasOwn(CALLS, method)) return { "rpc.system.name": "titan", "rpc.method": method };
+  const { fullName } = SERVICES[CALLS[method as keyof typeof CALLS].service];
+  const name = method.charAt(0).toUpperCase() + method.slice(1);
+  return { "rpc.system.name": "grpc", "rpc.method": `${fullName}/${name}` };
+}
+
+/** The name of the gRPC status for an error reason, `OK` or `CANCELLED`. */
+function statusOf(code: string): string {
+  return Object.hasOwn(KV_ERRORS, code) ? KV_ERRORS[code as KvErrorCode].status : code;
 }
 
 /** A malformed header is ignored, as the standard asks. */
