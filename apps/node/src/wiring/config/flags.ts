@@ -9,7 +9,7 @@ import { ConfigError, SECRET_FILES } from "./sources.js";
 import { didYouMean } from "./suggestions.js";
 
 /** Flags without a value. */
-type Switch = "help" | "version" | "print-config" | "hide-secrets";
+type Switch = "help" | "version" | "print-config";
 
 /** A parsed command line. Its values have not been validated. */
 interface Flags {
@@ -24,7 +24,6 @@ const SWITCHES: ReadonlyMap<string, Switch> = new Map([
   ["--version", "version"],
   ["-v", "version"],
   ["--print-config", "print-config"],
-  ["--hide-secrets", "hide-secrets"],
 ]);
 const CONFIG_FLAG = "--config";
 const SETTINGS: ReadonlyMap<string, SettingName> = new Map(

@@ -44,10 +44,6 @@ export function helpText(): string {
     ...wrap(
       "Validate the settings, print the effective values as JSON, and exit. The source of each value and any warnings go to standard error.",
     ),
-    "  --hide-secrets",
-    ...wrap(
-      "With --print-config, hide the path of a secret's file that does not exist, since it may be the secret itself. On a terminal, it is always hidden.",
-    ),
     "  --version, -v   print the version",
     "  --help, -h      print this help",
     "",

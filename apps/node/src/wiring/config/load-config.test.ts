@@ -103,14 +103,19 @@ test("all wrong values are named at once", () => {
   expect(() => load(["--sync", "x", "--log-level", "y"])).toThrow(/--sync.*\n.*--log-level/);
 });
 
-test("a misspelt environment variable causes a warning, but another program's variable does not", () => {
-  const environment = { TITAN_GRPC_ADR: "x", TITAN_PORT_7420_TCP_PROTO: "tcp", TITAN_SEED: "1" };
-  const command = load([], { environment });
-  expect(command).toMatchObject({
-    warnings: [
-      'environment variable TITAN_GRPC_ADR is not a setting; did you mean "TITAN_GRPC_ADDR"?',
-    ],
-  });
+test("a misspelt environment variable is refused, but another program's variable is not", () => {
+  const others = {
+    TITAN_PORT_7420_TCP_PROTO: "tcp",
+    TITAN_ENDPOINTS: "h:1",
+    TITAN_SEED: "1",
+    TITAN_REQUIRE_NODE_20: "1",
+    TITAN_RAFT_CONFORMANCE_DIR: "d",
+    TITAN_EMPTY: "",
+  };
+  expect(load([], { environment: others })).toMatchObject({ warnings: [] });
+  expect(() => load([], { environment: { ...others, TITAN_GRPC_ADR: "x" } })).toThrow(
+    /^environment variable TITAN_GRPC_ADR is not a setting: .*did you mean "TITAN_GRPC_ADDR"\?$/,
+  );
 });
 
 test("--help names every setting, its variable and every exit code", () => {

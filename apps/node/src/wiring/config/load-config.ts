@@ -15,9 +15,9 @@ import { containerDefaults, readShortVariables, storedNodeId } from "./container
 import {
   CONFIG_VARIABLE,
   CONTAINER_VARIABLE,
+  checkVariableNames,
   readVariable,
   readVariables,
-  unknownVariableWarnings,
 } from "./environment.js";
 import { parseFlags } from "./flags.js";
 import { foreignVariableWarnings } from "./foreign-settings.js";
@@ -34,7 +34,7 @@ import {
 
 export type Command =
   | ({ readonly type: "serve" } & Config)
-  | ({ readonly type: "print-config"; readonly hidesSecrets: boolean } & Config)
+  | ({ readonly type: "print-config" } & Config)
   | { readonly type: "help" }
   | { readonly type: "version" };
 
@@ -86,6 +86,7 @@ export function loadConfig(input: ConfigInput): Command {
   if (flags.switches.has("help")) return { type: "help" };
   if (flags.switches.has("version")) return { type: "version" };
 
+  checkVariableNames(environment);
   const pathInVariable = readVariable(environment, CONFIG_VARIABLE);
   const path = flags.configFile ?? pathInVariable;
   const file = path === undefined || path === "" ? undefined : readConfigFile(path, readFile);
@@ -115,7 +116,6 @@ export function loadConfig(input: ConfigInput): Command {
   const warnings = [
     ...unreadFileWarnings(path, pathInVariable),
     ...(file?.warnings ?? []),
-    ...unknownVariableWarnings(environment),
     ...foreignVariableWarnings(environment, { settings, sources }, mode?.variables ?? [], isNew),
     ...overrides,
     ...modeWarnings,
@@ -123,12 +123,10 @@ export function loadConfig(input: ConfigInput): Command {
     ...dataDirWarnings(settings.dataDir, path, readFile),
     ...ineffectiveSettings(settings).map((warning) => withSources(warning, sources)),
   ];
-  const hidesSecrets = flags.switches.has("hide-secrets");
   if (flags.switches.has("print-config")) {
     const printed = withDefaultAddress(settings);
-    return { type: "print-config", settings: printed, sources, warnings, hidesSecrets };
+    return { type: "print-config", settings: printed, sources, warnings };
   }
-  if (hidesSecrets) throw new ConfigError("--hide-secrets needs --print-config");
   return { type: "serve", settings, sources, warnings };
 }
 

@@ -10,26 +10,20 @@ interface Output {
   readonly stderr: LogSink;
 }
 
-/**
- * The path of a secret's file that does not exist may be the secret itself. But a program may write a
- * config file before it creates the secrets, so a pipe gets such a path unless it asks to hide it.
- */
-export function printConfig(config: Config & { readonly hidesSecrets: boolean }, io: Output): void {
+/** The path of a secret's file that does not exist may be the secret itself, so it is hidden. */
+export function printConfig(config: Config, io: Output): void {
   const { sources } = config;
-  const isTerminal = io.stdout.isTTY === true;
-  const hides = config.hidesSecrets || isTerminal;
   let { settings } = config;
   const warnings = [...config.warnings];
   for (const name of SECRET_FILES) {
     const path = settings[name];
     if (typeof path !== "string" || existingPart(path) === path) continue;
-    if (hides) settings = { ...settings, [name]: existingPart(path) };
-    const remedy = hides ? "the output hides it" : "add --hide-secrets if the output is logged";
+    settings = { ...settings, [name]: existingPart(path) };
     warnings.push(
-      `${sources.get(name)?.source} names no file that this user can find, and may be a secret; ${remedy}`,
+      `${sources.get(name)?.source} names no file that this user can find, and may be a secret; the output hides it`,
     );
   }
-  const output = isTerminal ? escaping(io.stdout) : io.stdout;
+  const output = io.stdout.isTTY === true ? escaping(io.stdout) : io.stdout;
   output.write(`${JSON.stringify(settings, undefined, 2)}\n`);
   for (const [name, origin] of Object.entries(describeSources(sources))) {
     io.stderr.write(`${name} = ${origin}\n`);

@@ -37,8 +37,6 @@ test.each(FILES)("sources and warnings hide a secret in %s", (name) => {
   );
 });
 
-const HIDE = "--hide-secrets";
-
 async function printConfig(args: string[], env: object = {}, isTTY = false) {
   const printed = { stdout: "", stderr: "" };
   const stream = (name: keyof typeof printed) => ({
@@ -60,10 +58,10 @@ test.each(FILES)("--print-config hides a secret in %s, from every source", async
     writeFileSync(file, JSON.stringify({ [name]: secret }));
     for (const { code, stdout, stderr } of [
       await printConfig([flagOf(name), secret], others, true),
-      await printConfig([HIDE, flagOf(name), secret], others),
-      await printConfig([HIDE, "--compat=distkv", flagOf(name).slice(1), secret], others),
-      await printConfig([HIDE], { ...others, [variableOf(name)]: secret }),
-      await printConfig([HIDE, "--config", file], others),
+      await printConfig([flagOf(name), secret], others),
+      await printConfig(["--compat=distkv", flagOf(name).slice(1), secret], others),
+      await printConfig([], { ...others, [variableOf(name)]: secret }),
+      await printConfig(["--config", file], others),
     ]) {
       expect(code, stderr).toBe(0);
       expect(JSON.parse(stdout)[name]).toContain("(hidden)");
@@ -73,21 +71,8 @@ test.each(FILES)("--print-config hides a secret in %s, from every source", async
   }
 });
 
-test.each(FILES)("a program gets the path in %s before its file exists", async (name) => {
-  const path = join(import.meta.dirname, "mounted", "later");
-  const { code, stdout, stderr } = await printConfig([flagOf(name), path], OTHERS);
-  expect([code, JSON.parse(stdout)[name]]).toEqual([0, path]);
-  expect(stderr).toContain("may be a secret; add --hide-secrets");
-  expect(stderr).not.toContain("mounted");
-});
-
-test("--hide-secrets alone starts no node", () => {
-  const input = { arguments: [HIDE], environment: {}, readFile: () => "" };
-  expect(() => loadConfig(input)).toThrow("--hide-secrets needs --print-config");
-});
-
 test.each(FILES)("--print-config shows an existing file in %s", async (name) => {
-  const { stdout, stderr } = await printConfig([HIDE, flagOf(name), import.meta.filename], OTHERS);
+  const { stdout, stderr } = await printConfig([flagOf(name), import.meta.filename], OTHERS);
   expect(JSON.parse(stdout)[name]).toBe(import.meta.filename);
   expect(stderr).not.toContain("the output hides it");
 });

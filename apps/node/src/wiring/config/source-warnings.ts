@@ -1,4 +1,4 @@
-/** Warnings about values that are valid, but probably do not mean what the operator intended. */
+/** Finds values that are valid, but probably do not mean what the operator intended. */
 
 import { dirname, isAbsolute, join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -9,7 +9,7 @@ import {
   settingsSchema,
 } from "../../model/settings/settings.js";
 import { storedNodeId } from "./container-defaults.js";
-import { type Given, quoteGiven, type ReadFile, type Sources } from "./sources.js";
+import { ConfigError, type Given, quoteGiven, type ReadFile, type Sources } from "./sources.js";
 
 /** Amounts of memory or disk space, for which a small number was probably meant as megabytes. */
 const CAPACITIES: readonly SettingName[] = ["cacheBytes", "minFreeBytes", "maxRequestBytes"];
@@ -68,19 +68,28 @@ function pathProblem({ name, value, kind }: Given, configFile = ""): string | un
   );
 }
 
-/** Warns when the node will start empty although there is data that the operator may have meant. */
+/**
+ * Warns when the node will start empty beside the data of a development cluster.
+ * @throws ConfigError if it would start empty because `dataDir` was meant relative to the config file
+ */
 export function dataDirWarnings(
   dataDir: string,
   configFile: string | undefined,
   readFile: ReadFile,
 ): string[] {
   const hasNode = (path: string): boolean => storedNodeId(path, readFile) !== undefined;
+  if (hasNode(dataDir)) return [];
   const besideFile = resolve(dirname(configFile ?? "."), dataDir);
+  if (hasNode(besideFile)) {
+    throw new ConfigError(
+      `data directory ${resolve(dataDir)} holds no node, but ${besideFile} does: a path is relative ` +
+        "to the working directory, not to the config file. Set dataDir to the absolute path of the one that you mean",
+    );
+  }
   const ofDevCluster = resolve(join(dataDir, "n1"));
-  const other = hasNode(dataDir) ? undefined : [besideFile, ofDevCluster].find(hasNode);
-  if (other === undefined) return [];
+  if (!hasNode(ofDevCluster)) return [];
   return [
     `data directory ${resolve(dataDir)} holds no node, so a new, empty one is created; ` +
-      `the existing data in ${other} is not used`,
+      `the existing data in ${ofDevCluster} is not used`,
   ];
 }
