@@ -3,7 +3,7 @@
 import type { OpenMode } from "./compat/open-mode.js";
 import { EXIT, type ExitCode } from "./exit-codes.js";
 import { selectMode, withForeignFlags } from "./parse/foreign-flags.js";
-import { settingWarnings } from "./parse/setting-sources.js";
+import { checkUnreadVariables, settingWarnings } from "./parse/setting-sources.js";
 import { initialSettings, type Settings, toClientSettings } from "./parse/settings.js";
 import type { ByteClient, CliPorts } from "./ports.js";
 import { type Parsed, parseWords } from "./program.js";
@@ -53,6 +53,11 @@ async function run(
     ];
     for (const warning of warnings) await runner.warn(warning, fallback);
     if (parsed.kind === "text") return await runner.say(parsed.text, fallback);
+    checkUnreadVariables(
+      parsed.settings,
+      ports.env,
+      parsed.kind === "work" ? parsed.ignores : undefined,
+    );
     // The shell has one client for all its commands, and a script of them is bulk work too.
     const waitsFor = parsed.kind === "shell" || parsed.isBulk ? "rate-limit" : undefined;
     client = await ports.openClient(toClientSettings(parsed.settings), waitsFor);

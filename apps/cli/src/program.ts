@@ -11,13 +11,15 @@ import {
   declareSettings,
   type Settings,
 } from "./parse/settings.js";
-import { trackFlags } from "./parse/unused-flags.js";
+import { ignoresOption, trackFlags } from "./parse/unused-flags.js";
 
 export interface ParsedWork {
   readonly kind: "work";
   readonly work: Work;
   readonly isBulk: boolean;
   readonly settings: Settings;
+  /** Whether the command makes no use of a global option, such as `keyspace`. */
+  readonly ignores: (option: string) => boolean;
   /** The command's usage line, for errors that show only when it runs. */
   readonly usage: string;
   readonly warnings: readonly string[];
@@ -49,6 +51,8 @@ export function parseWords(
   );
   const usage = command === undefined ? undefined : usageOf(command, audience);
   const warningsOf = trackFlags(program);
+  let parsed: Command | undefined;
+  program.hook("preAction", (_, one) => void (parsed = one));
   try {
     program.parse([...words], { from: "user" });
     if (chosen.text !== "") return { kind: "text", text: chosen.text, warnings: warningsOf() };
@@ -59,6 +63,7 @@ export function parseWords(
       work: chosen.work,
       isBulk: chosen.command !== undefined && isBulk(chosen.command),
       settings,
+      ignores: (option) => parsed !== undefined && ignoresOption(parsed, option),
       usage: usage ?? "",
       warnings: warningsOf(),
     };

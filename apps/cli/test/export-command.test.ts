@@ -101,7 +101,9 @@ describe("export", () => {
     });
     const { code, stderr } = await titan(["export", "-o", path], { client });
     expect(code).toBe(4);
-    expect(stderr).toContain(`2 keys had been exported, ${path} was not written\n`);
+    expect(stderr).toContain(
+      `2 keys had been exported, ${path} was not written; repeat the export`,
+    );
     expect(readFileSync(path, "utf8")).toBe("before");
     expect(readdirSync(join(path, ".."))).toEqual(["out.ndjson"]);
   });

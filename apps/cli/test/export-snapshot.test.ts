@@ -41,29 +41,28 @@ test.each([["--no-snapshot"], ["--consistency", "stale"]])(
   },
 );
 
-test("an export that loses its snapshot continues with a warning, unless a snapshot was required", async () => {
-  const lose = async (client: ReturnType<typeof testClient>): Promise<void> => {
-    client.server.clear();
-    for (const key of "abc") await client.seed(key, "2");
-  };
-  const lenient = await titan(["export"], { client: await changingStore(lose) });
-  expect([lenient.code, lenient.stdout]).toEqual([0, linesOf("a1", "b2", "c2")]);
-  expect(lenient.stderr).toContain("not a snapshot, because its snapshot ended");
-  const strict = await titan(["export", "--snapshot"], { client: await changingStore(lose) });
-  expect([strict.code === 0, strict.stdout]).toEqual([false, linesOf("a1")]);
-  expect(strict.stderr).toContain("the output is incomplete");
+test("an export that loses its snapshot fails, and names the way out", async () => {
+  const client = await changingStore(async (one) => {
+    one.server.clear();
+    for (const key of "abc") await one.seed(key, "2");
+  });
+  const { code, stdout, stderr } = await titan(["export"], { client });
+  expect([code === 0, stdout]).toEqual([false, linesOf("a1")]);
+  expect(stderr).toMatch(/the output is incomplete.*--no-snapshot/);
 });
 
-test("a cluster that refuses the snapshot and a quorum keyspace are exported with a warning", async () => {
-  const client = await changingStore(() => {});
+test("a named Raft keyspace is exported from a snapshot", async () => {
+  const client = testClient();
+  await client.other.admin.createKeyspace("shop");
+  const ports = { openClient: async () => client.other.keyspace("shop") };
   client.server.failNext({ method: "openSnapshot", reason: "NOT_IMPLEMENTED" });
-  const refused = await titan(["export", "--json"], { client });
-  expect(refused.stdout).toBe(linesOf("a1", "b1", "c1"));
-  expect(JSON.parse(refused.stderr)).toMatchObject({
-    warnings: [
-      expect.stringContaining("the export is not a snapshot, because its snapshot failed"),
-    ],
-  });
+  const { code, stderr } = await titan(["export", "--keyspace", "shop"], { client, ports });
+  expect([code, stderr]).toEqual([1, expect.stringContaining("--no-snapshot")]);
+});
+
+test("a quorum keyspace is exported with a warning, even if no snapshot can be opened", async () => {
+  const client = testClient();
+  client.server.failNext({ method: "openSnapshot", reason: "NOT_IMPLEMENTED" });
   await client.other.admin.createKeyspace("carts", { quorum: true });
   await client.other.keyspace("carts").put("k", Buffer.from("1"));
   const ports = { openClient: async () => client.other.keyspace("carts") };
@@ -77,18 +76,15 @@ test.each([
   ["CLIENT_TIMEOUT", undefined],
   ["CLIENT_UNAVAILABLE", "NO_LEADER"],
   ["CLIENT_PERMISSION_DENIED", undefined],
-] as const)(
-  "an export succeeds without a snapshot if opening one fails with %s",
-  async (code, reason) => {
-    const client = await changingStore(() => {});
-    client.failures.push({ code, reason, outcome: "not-applied", message: "no cut" });
-    const result = await titan(["export"], { client });
-    expect([result.code, result.stdout]).toEqual([0, linesOf("a1", "b1", "c1")]);
-    expect(result.stderr).toContain("not a snapshot, because its snapshot failed: no cut");
-  },
-);
+] as const)("an export fails if opening its snapshot fails with %s", async (code, reason) => {
+  const client = await changingStore(() => {});
+  client.failures.push({ code, reason, outcome: "not-applied", message: "no cut" });
+  const result = await titan(["export"], { client });
+  expect([result.code === 0, result.stdout]).toEqual([false, ""]);
+  expect(result.stderr).toMatch(/no cut.*--no-snapshot/);
+});
 
-test("an export that also fails without a snapshot reports only that failure", async () => {
+test("an export of a missing keyspace does not blame the snapshot", async () => {
   const client = testClient();
   const ports = { openClient: async () => client.other.keyspace("missing") };
   const { code, stderr } = await titan(["export", "--keyspace", "missing"], { client, ports });
@@ -97,20 +93,16 @@ test("an export that also fails without a snapshot reports only that failure", a
   expect(stderr).not.toContain("snapshot");
 });
 
-test("an export continues after a key of the greatest length", async () => {
-  const client = await changingStore(async (one) => {
-    one.server.clear();
-    await one.seed("b", "2");
-  });
-  await client.seed("A".repeat(65_535), "1");
-  const { code, stdout } = await titan(["export"], { client });
-  expect([code, stdout.endsWith(linesOf("b2"))]).toEqual([0, true]);
-});
-
 test("-o refuses a URL", async () => {
   expect((await titan(["export", "-o", "s3://bucket/name"])).stderr).toContain("-o takes a path");
 });
 
-test("--snapshot is refused with a stale read", async () => {
-  expect((await titan(["export", "--snapshot", "--consistency", "stale"])).code).toBe(2);
-});
+test.each(["keys.csv", "keys.TSV", "keys.ndjson.gz", "keys.xlsx"])(
+  "-o refuses %s",
+  async (name) => {
+    const client = testClient();
+    const { code, stderr } = await titan(["export", "-o", name], { client });
+    expect([code, client.methods]).toEqual([2, []]);
+    expect(stderr).toContain("an export is uncompressed JSON lines");
+  },
+);

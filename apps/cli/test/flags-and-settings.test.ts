@@ -29,7 +29,6 @@ test.each<[string, string, Record<string, string>?]>([
     { TITAN_TLS_ENABLED: "0" },
   ],
   ["get a", "turns TLS off", { TITAN_TLS_ENABLED: "false", TITAN_TLS_CA_FILE: "c" }],
-  ["get a", "TITAN_KEYSPACE is not read", { TITAN_KEYSPACE: "x" }],
 ])("%s succeeds with the warning %s", async (line, warning, env) => {
   const { code, stderr } = await run(line, env);
   expect(stderr.trimEnd().split("\n")).toEqual([expect.stringContaining(warning)]);
@@ -64,14 +63,39 @@ test("settings shows values and sources, and hides the token", async () => {
 
 test("with --json, the standard error of a failing command is one object", async () => {
   const words = ["get", "", "--raw", "--json", "--endpoint", "a:1"];
-  const { stderr } = await titan(words, { env: { TITAN_ENDPOINTS: "b:1", TITAN_KEYSPACE: "x" } });
+  const { stderr } = await titan(words, { env: { TITAN_ENDPOINTS: "b:1" } });
   expect(JSON.parse(stderr)).toMatchObject({
     error: { code: "USAGE" },
-    warnings: ["TITAN_KEYSPACE is not read; use --keyspace", "--raw has no effect with --json"],
+    warnings: ["--raw has no effect with --json"],
   });
 });
 
 test("with --json, an option overrides a variable without a warning", async () => {
   const env = { TITAN_ENDPOINTS: "b:1" };
   expect((await titan(["put", "a", "1", "--json", "--endpoint", "a:1"], { env })).stderr).toBe("");
+});
+
+test.each<[string, Record<string, string>]>([
+  ["delete a", { TITAN_KEYSPACE: "x" }],
+  ["del a", { TITAN_KEYSPACE: "x" }],
+  ["--json", { TITAN_KEYSPACE: "x" }],
+  ["--compat kvstore delete a", { TITAN_KEYSPACE: "x" }],
+  ["delete a", { TITAN_TIMEOUT: "1m" }],
+  ["delete a", { TITAN_ENDPOINT: "a:1" }],
+  ["delete a", { TITAN_ENDPOINT: "a:1", TITAN_ENDPOINTS: "b:1" }],
+])("%s is refused with %j, before any call", async (line, env) => {
+  const client = testClient();
+  const { code, stderr } = await titan(line.split(" "), { client, env, stdin: "DELETE a\n" });
+  expect([code, client.methods]).toEqual([2, []]);
+  expect(stderr).toContain(`${Object.keys(env)[0]} is not read: use --`);
+});
+
+test.each<[string, Record<string, string>]>([
+  ["put a b --keyspace x", { TITAN_KEYSPACE: "x" }],
+  ["keyspaces", { TITAN_KEYSPACE: "x" }],
+  ["get a", { TITAN_KEYSPACE: "" }],
+  ["get a", { TITAN_ENDPOINT: "a:1", TITAN_ENDPOINTS: "a:1" }],
+  ["completion bash", { TITAN_ENDPOINT: "a:1", TITAN_TIMEOUT: "1m" }],
+])("%s runs with %j, which cannot mislead it", async (line, env) => {
+  expect(await run(line, env)).toMatchObject({ code: 0, stderr: "" });
 });

@@ -2,6 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import { StoppedMidway, UsageError } from "../errors.js";
+import { isClientError } from "../failure.js";
 import { formatSize, keyCount } from "../output/format.js";
 import { type ExportedEntry, formatEntryLine, shownJson } from "../output/json.js";
 import { printable } from "../output/printable.js";
@@ -10,22 +11,22 @@ import { type RangeFlags, toRange, withRange } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { type ReadLevels, readAtLevel, toLevels, withReadLevels } from "../parse/consistency.js";
 import { isUrl } from "./backup-locations.js";
-import {
-  type Entries,
-  type ExportRange,
-  exportSnapshot,
-  type Remainder,
-} from "./export-snapshot.js";
+import { type Entries, type ExportRange, hasSnapshots, scanSnapshot } from "./export-snapshot.js";
 import { quorumKeyspace } from "./siblings.js";
 
 interface ExportFlags extends RangeFlags, ReadLevels {
-  readonly snapshot?: boolean;
+  readonly snapshot: boolean;
   readonly output?: string;
   readonly ttl?: "deadline" | "remaining";
 }
 
 /** An exported expiry time is too early by at most this plus the latency of the scan. */
 const MAX_SCAN_AGE_MS = 1_000;
+
+/** Names by which other programs would take the file for a table or an archive. */
+const OTHER_FORMATS = /\.([ct]sv|xlsx?|parquet|t?gz|bz2|xz|zst|zip|tar)$/i;
+const WITHOUT_SNAPSHOT =
+  "; repeat the export, or add --no-snapshot if it need not show one instant";
 
 export function registerExport(program: CliCommand): void {
   const command = program.define("export", "[prefix] [options]", "write keys and values to a file");
@@ -39,8 +40,7 @@ export function registerExport(program: CliCommand): void {
       "write when keys expire (the default), or only the time they have left",
       ["deadline", "remaining"],
     )
-    .option("--snapshot", "fail unless the export shows one instant")
-    .option("--no-snapshot", "read the latest data, which holds no old versions on the servers")
+    .option("--no-snapshot", "read the latest data, which may include half a transaction")
     .examples(HELP)
     .run(run);
 }
@@ -55,18 +55,9 @@ async function run(
   const range = toRange(prefix, flags, context);
   const isWeak =
     flags.r !== undefined || flags.consistency === "stale" || flags.consistency === "one";
-  if (isWeak && flags.snapshot === true) {
-    throw new UsageError("--snapshot cannot be used with --r, or with --consistency stale or one");
-  }
+  const wantsSnapshot = flags.snapshot && !isWeak;
   const path = flags.output === "-" ? undefined : flags.output;
-  if (isUrl(path ?? "")) {
-    throw new UsageError(
-      "-o takes a path; for object storage: titan export | aws s3 cp - s3://bucket/name",
-    );
-  }
-  if (/\.(gz|[ct]sv)$/i.test(path ?? "")) {
-    await print.warn("an export is uncompressed JSON lines, whatever the name of the file");
-  }
+  if (path !== undefined) checkPath(path);
   const file = path === undefined ? undefined : await ports.createFile(path);
   const isOnTerminal = file === undefined && streams.isTerminal;
   const meter = new ProgressMeter(ports.clock);
@@ -88,23 +79,24 @@ async function run(
       if (progress !== undefined && !isOnTerminal) await print.status(progress);
     }
   };
+  let isSnapshot = false;
   try {
-    const job = { range, hasDeadlines, isRequired: flags.snapshot === true, write };
-    const rest: Remainder | undefined =
-      isWeak || flags.snapshot === false ? { range } : await exportSnapshot(context, job);
-    if (rest !== undefined) {
+    isSnapshot = wantsSnapshot && (await hasSnapshots(context, range));
+    if (isSnapshot) await write(scanSnapshot(context, range, hasDeadlines));
+    else {
       await readAtLevel(context, flags, (levels) =>
-        write(scanLatest(context, { ...rest.range, ...levels }, hasDeadlines), levels),
+        write(scanLatest(context, { ...range, ...levels }, hasDeadlines), levels),
       );
-      // Warn only after the scan has succeeded, because it may fail for the same reason as the
-      // snapshot.
-      if (rest.why) await print.warn(`the export is not a snapshot, because ${rest.why}`);
+      if (wantsSnapshot)
+        await print.warn("the export is not a snapshot, because a quorum keyspace has none");
     }
     await file?.commit();
   } catch (error) {
     const rest = path === undefined ? "the output is incomplete" : `${path} was not written`;
-    throw new StoppedMidway(call.signal.aborted ? call.signal.reason : error, {
-      text: `${keyCount(meter.entries)} had been exported, ${rest}`,
+    const cause: unknown = call.signal.aborted ? call.signal.reason : error;
+    const wayOut = isSnapshot && mayBeOfSnapshot(cause, meter.entries) ? WITHOUT_SNAPSHOT : "";
+    throw new StoppedMidway(cause, {
+      text: `${keyCount(meter.entries)} had been exported, ${rest}${wayOut}`,
       counts: { exported: meter.entries },
       outcome: "not-applied",
     });
@@ -116,6 +108,25 @@ async function run(
   if (path !== undefined) return print.done(`${text}, to ${printable(Buffer.from(path))}`, json);
   // A script gets the lines and nothing else, unless it asks for the summary with --json.
   if (print.isJson || (streams.isErrorTerminal && !isOnTerminal)) await print.summary(text, json);
+}
+
+function checkPath(path: string): void {
+  if (isUrl(path)) {
+    throw new UsageError(
+      "-o takes a path; for object storage: titan export | aws s3 cp - s3://bucket/name",
+    );
+  }
+  const [extension] = OTHER_FORMATS.exec(path) ?? [];
+  if (extension === undefined) return;
+  throw new UsageError(
+    `an export is uncompressed JSON lines, not ${extension}: name the file .ndjson, or convert it in a pipe, as in titan export | gzip > keys.ndjson.gz`,
+  );
+}
+
+/** If no node has answered at all, an export without a snapshot would fail too. */
+function mayBeOfSnapshot(error: unknown, exported: number): boolean {
+  if (!isClientError(error) || error.reason === "UNAUTHENTICATED") return false;
+  return exported > 0 || error.code !== "CLIENT_UNAVAILABLE" || error.reason !== undefined;
 }
 
 /**
@@ -174,8 +185,8 @@ async function* scanLatest(
 
 const HELP = `
 Lines are {"key":"user:1","value":"Ada","ttlMs":60000,"expiresAtMs":1800000000000}; keys and values that are
-not text are {"base64":"…"}, as all are with --base64 or --hex. An export is a snapshot, unless a warning says
-why it is not, or it reads with --r or --consistency stale or one. With -o an existing file is replaced only
+not text are {"base64":"…"}, as all are with --base64 or --hex. An export shows one instant or fails, except in a
+quorum keyspace, or with --no-snapshot or a weaker consistency. With -o an existing file is replaced only
 when the new one is complete. --json prints a summary, to standard error when the lines go to standard output.
 
 Examples:

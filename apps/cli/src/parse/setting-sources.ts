@@ -1,5 +1,6 @@
 /** Where each effective setting comes from, and which sources were overridden. */
 import { existingPart } from "@titan/platform";
+import { UsageError } from "../errors.js";
 import { colorFromEnv } from "../output/printer.js";
 import type { Environment } from "../ports.js";
 import { CREDENTIAL_VARIABLES } from "./credential-flags.js";
@@ -106,10 +107,24 @@ export function settingWarnings(settings: Settings, env: Environment): string[] 
   }
   const [ca, skipVerify] = [active("tls-ca-file"), active("tls-insecure-skip-verify")];
   if (ca && skipVerify) warnings.push(`${ca.source} has no effect with ${skipVerify.source}`);
-  for (const [variable, name] of Object.entries(UNREAD_VARIABLES)) {
-    if (env[variable] && active(name)?.source === "default") {
-      warnings.push(`${variable} is not read; use --${name}`);
-    }
-  }
   return warnings;
+}
+
+/**
+ * Refuses a variable that looks like a setting of this command, unless an option states that setting.
+ * @param ignores whether the command makes no use of a global option
+ */
+export function checkUnreadVariables(
+  settings: Settings,
+  env: Environment,
+  ignores: (option: string) => boolean = () => false,
+): void {
+  const rows = settingSources(settings, env);
+  for (const [variable, name] of Object.entries(UNREAD_VARIABLES)) {
+    const isStated = rows.some((row) => row.name === name && row.source.startsWith("--"));
+    if (!env[variable] || isStated || ignores(name)) continue;
+    if (name === "endpoints" && env[variable] === env["TITAN_ENDPOINTS"]) continue;
+    const other = name === "endpoints" ? " or TITAN_ENDPOINTS" : "";
+    throw new UsageError(`${variable} is not read: use --${name}${other} in its place`);
+  }
 }

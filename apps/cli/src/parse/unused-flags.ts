@@ -70,21 +70,28 @@ export function trackFlags(program: CliCommand): () => string[] {
   ];
 }
 
-function unusedGlobals(program: CliCommand, command: Command): string[] {
+/** The parsed command's name, with its action if that decides which options it uses. */
+function nameOf(command: Command): string {
   const action = `${command.name()} ${command.args[0]}`;
   const isDestination = command.name() === "backup" && command.args.length === 1;
-  const name = action in DATA_OPTIONS && !isDestination ? action : command.name();
-  const isUnused = (option: string): boolean => {
-    if (name === "batch" && command.args.length > 1) return false;
-    if (KEY_AND_VALUE.includes(option)) return DATA_OPTIONS[name]?.includes(option) !== true;
-    if (name === "watch") return option === "timeout";
-    if (option === "json") return name === "completion";
-    return OFFLINE.includes(name) && CONNECTION_OPTION.test(option);
-  };
+  return action in DATA_OPTIONS && !isDestination ? action : command.name();
+}
+
+/** Whether a parsed command makes no use of a global option. */
+export function ignoresOption(command: Command, option: string): boolean {
+  const name = nameOf(command);
+  if (name === "batch" && command.args.length > 1) return false;
+  if (KEY_AND_VALUE.includes(option)) return DATA_OPTIONS[name]?.includes(option) !== true;
+  if (name === "watch") return option === "timeout";
+  if (option === "json") return name === "completion";
+  return OFFLINE.includes(name) && CONNECTION_OPTION.test(option);
+}
+
+function unusedGlobals(program: CliCommand, command: Command): string[] {
   return program
     .givenOptions()
-    .filter((one) => isUnused(one.name()))
-    .map(({ long }) => `${long} has no effect on '${name}'`);
+    .filter((one) => ignoresOption(command, one.name()))
+    .map(({ long }) => `${long} has no effect on '${nameOf(command)}'`);
 }
 
 /** Options that another option cancels, or that do less than their name suggests. */
