@@ -160,6 +160,8 @@ backup:
   volume: {}
   # Secret whose key `key` encrypts the backups.
   encryptionSecret: ""
+  # Back up without a key although `encryption.existingSecret` is set.
+  noEncryption: false
 
 continuousBackup:
   # Run `titan backup --follow`. Requires either `continuousBackup.volume` or `continuousBackup.url`.
@@ -173,6 +175,8 @@ continuousBackup:
   storageSecret: ""
   # Secret whose key `key` encrypts the backup.
   encryptionSecret: ""
+  # Back up without a key although `encryption.existingSecret` is set.
+  noEncryption: false
   # Holds up to 1 GiB of changes while the destination is down. The default, an `emptyDir`, is lost with the pod.
   spoolVolume: {}
   # Number of daily full backups to keep, each with the changes after it.

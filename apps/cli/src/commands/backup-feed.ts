@@ -9,6 +9,7 @@ import { isoOf } from "../parse/moment.js";
 import { parseSize } from "../quantities.js";
 import {
   asService,
+  encryptionOf,
   readKey,
   type TransferFlags,
   terminable,
@@ -28,7 +29,7 @@ export interface FollowFlags extends TransferFlags {
 }
 
 const DURATIONS = ["interval", "baseInterval", "fullInterval", "retryFor"] as const;
-const ALSO_WITH_FOLLOW = ["follow", "keep", "prefix", "encryptionKeyFile", "access"];
+const ALSO_WITH_FOLLOW = ["follow", "keep", "prefix", "encryptionKeyFile", "encryption", "access"];
 const MIN_DURATION_MS = 100;
 const MAX_INTERVAL_MS = 3_600_000;
 
@@ -77,6 +78,7 @@ async function runFollow(context: CommandContext, path: string, flags: FollowFla
   const { resume: _, ...shared } = await transferOptions(flags, context);
   const last = await followBackup(client, path, {
     ...shared,
+    encryption: encryptionOf(flags),
     keep: flags.keep,
     intervalMs: flags.interval,
     baseIntervalMs: flags.baseInterval,

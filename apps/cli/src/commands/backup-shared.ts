@@ -21,6 +21,8 @@ import type { CommandContext, Ending, Work } from "../parse/command.js";
 /** These include the global options, which are absent unless they were given. */
 export interface TransferFlags {
   readonly encryptionKeyFile?: string;
+  /** Only `backup` has it. */
+  readonly encryption?: boolean;
   readonly keyspace?: string;
   readonly prefix?: string;
   readonly access: boolean;
@@ -54,6 +56,11 @@ export async function transferOptions(
     prefix: toRange(undefined, flags, context).prefix,
     resume: flags.resume,
   };
+}
+
+/** The SDK's form of `--no-encryption`. */
+export function encryptionOf({ encryption }: TransferFlags): false | undefined {
+  return encryption === false ? false : undefined;
 }
 
 /**

@@ -12,6 +12,7 @@ import { absolute, isUrl, newObject } from "./backup-locations.js";
 import { addToSeries, noteDependent } from "./backup-series.js";
 import {
   describe,
+  encryptionOf,
   readKey,
   type TransferFlags,
   terminable,
@@ -44,6 +45,7 @@ export function registerBackup(program: CliCommand): void {
     )
     .option("--prefix <prefix>", "only keys with this prefix")
     .option("--encryption-key-file <path>", "encrypt it with the secret in this file")
+    .option("--no-encryption", "back up a cluster that is encrypted at rest without a key")
     .option("--no-access", "omit users and roles")
     .option("--manifest <path>", "also write the manifest to this .json file")
     .option("--resume", "continue an interrupted backup in the directory")
@@ -57,6 +59,9 @@ export function registerBackup(program: CliCommand): void {
     const isAction = ["in-doubt", "list", "forget"].includes(first) && rest.length > 0;
     if (isAction || first === "verify") return planAction(command, first, rest);
     if (rest.length > 0) throw new UsageError("name one destination");
+    if (flags.encryption === false && flags.encryptionKeyFile !== undefined) {
+      throw new UsageError("give --encryption-key-file or --no-encryption, not both");
+    }
     const following = planFollow(command, first);
     if (following !== undefined) return following;
     if (first === "-" && flags.resume) throw new UsageError("--resume needs a directory");
@@ -125,7 +130,13 @@ async function createBackup(
   }
   const { backup } = await import("@titan/client/backup");
   const { base, stale, allowMissingShards } = flags;
-  const options = { ...(await transferOptions(flags, context)), base, stale, allowMissingShards };
+  const options = {
+    ...(await transferOptions(flags, context)),
+    encryption: encryptionOf(flags),
+    base,
+    stale,
+    allowMissingShards,
+  };
   const create = (to: string) => (isUrl(to) ? newObject(to, options.signal) : ports.createFile(to));
   const file = flags.manifest === undefined ? undefined : await create(flags.manifest);
   let keys: number | undefined;

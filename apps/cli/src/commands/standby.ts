@@ -13,6 +13,7 @@ import {
 } from "./backup-shared.js";
 
 interface PromoteFlags extends TransferFlags {
+  readonly primaryIsStopped?: true;
   readonly force?: true;
   readonly acceptPartial?: true;
   readonly minToken?: number;
@@ -75,7 +76,8 @@ export function registerPromote(program: CliCommand): void {
     )
     .argument("[path]", "the continuous backup; without it, the standby keeps what it has")
     .option("--encryption-key-file <path>", "the secret that the backup is encrypted with")
-    .option("--force", "promote even if the backup shows that the primary is running")
+    .option("--primary-is-stopped", "state that a primary that does not answer serves no client")
+    .option("--force", "promote even if the primary is running, or its last writes are missing")
     .option("--accept-partial", "promote even if keys are missing or transactions are partial")
     .option("--min-token <number>", "new fencing tokens exceed this one", parseToken)
     .option("--no-access", "omit the primary's users, roles and access mode")
@@ -86,12 +88,13 @@ export function registerPromote(program: CliCommand): void {
 }
 
 const PROMOTE_HELP = `
-Stop the primary first. Writes that its backup had not saved are lost. If the command is
-interrupted, repeat it. --timeout applies to each call, and is 30s by default.
+Stop the primary first. Unless all its addresses refuse the connection, add --primary-is-stopped.
+Writes that its backup had not saved are lost. If the command is interrupted, repeat it. --timeout
+applies to each call, and is 30s by default.
 
 Examples:
   titan promote s3://backups/titan --endpoint standby:7420
-  titan promote --endpoint standby:7420      # the backup was lost with the primary
+  titan promote --primary-is-stopped --endpoint standby:7420   # the backup was lost with the site
 `;
 
 async function runPromote(
@@ -101,8 +104,14 @@ async function runPromote(
 ): Ending {
   const { client, call, ports, print } = context;
   const { promote } = await import("@titan/client/backup");
-  const { force, acceptPartial, minToken } = flags;
-  const options = { ...(await clusterOptions(flags, context)), force, acceptPartial, minToken };
+  const { primaryIsStopped, force, acceptPartial, minToken } = flags;
+  const options = {
+    ...(await clusterOptions(flags, context)),
+    primaryIsStopped,
+    force,
+    acceptPartial,
+    minToken,
+  };
   const result = await promote(client, path, options).catch((error: unknown) => {
     if ((error as { outcome?: string }).outcome !== "unknown" && !call.signal.aborted) throw error;
     throw new StoppedMidway(error, {

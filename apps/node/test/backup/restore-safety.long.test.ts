@@ -1,7 +1,8 @@
-import { writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { PassThrough } from "node:stream";
 import type { TitanClient } from "@titan/client";
-import { type BackupProgress, backup, restore } from "@titan/client/backup";
+import { type BackupProgress, backup, followBackup, restore } from "@titan/client/backup";
 import { TestAuthority } from "@titan/testkit";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { TestCluster } from "../../src/testing/test-cluster.js";
@@ -221,9 +222,43 @@ test("a restore warns of lost encryption and TLS, and its lockout check ignores 
 
   const warnings: string[] = [];
   const onWarning = (message: string) => warnings.push(message);
-  await backup(ops, at("b"), { onWarning });
+  await backup(ops, at("b"), { encryption: false, onWarning });
   const { client, as } = await start();
   await expectRefusal(restore(as(token), at("b")), /lock you out/);
   await restore(client, at("b"), { access: false, onWarning });
-  expect(warnings.join()).toMatch(/this backup is not.*had encryption at rest.*had mandatory TLS/);
+  expect(warnings.join()).toMatch(/had encryption at rest.*had mandatory TLS/);
+});
+
+test("every kind of backup of an encrypted cluster needs a key or consent, before it writes", async () => {
+  writeFileSync(at("key"), "ab".repeat(32), { mode: 0o600 });
+  const { client } = await start({ encryptionKeyFile: at("key") });
+  await client.put("a", "1");
+  const base = await backup(client, at("plain"), { encryption: false });
+  const follow = (name: string, options: { encryption?: false } = {}) => {
+    const stop = new AbortController();
+    return followBackup(client, at(name), {
+      ...{ ...options, signal: stop.signal, intervalMs: 100, spoolBytes: 0 },
+      onProgress: ({ isRestorable }) => isRestorable && stop.abort(),
+    });
+  };
+  expect(await follow("feed", { encryption: false })).toMatchObject({ isRestorable: true });
+
+  const stream = new PassThrough();
+  for (const take of [
+    () => backup(client, at("new")),
+    () => backup(client, at("new"), { base }),
+    () => backup(client, at("new"), { stale: true }),
+    () => backup(client, at("new"), { resume: true }),
+    () => backup(client, stream, { prefix: "a" }),
+    () => follow("new"),
+    () => follow("feed"),
+  ]) {
+    await expect(take()).rejects.toMatchObject({
+      code: "BACKUP_KEY",
+      message: expect.stringContaining("--no-encryption"),
+    });
+  }
+  expect([existsSync(at("new")), stream.readableLength]).toEqual([false, 0]);
+  const both = { encryption: false, encryptionKey: "a secret of enough length" } as const;
+  await expect(backup(client, at("new"), both)).rejects.toThrow("not both");
 });

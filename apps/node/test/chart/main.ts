@@ -21,6 +21,7 @@ const EVERYTHING = {
   monitoring: { serviceMonitor: true, alerts: true, dashboards: true },
   backup: { enabled: true, volume: { persistentVolumeClaim: { claimName: "backups" } } },
 };
+const ENCRYPTED = { encryption: { existingSecret: "keys" } };
 const MISTAKES: readonly (readonly [object, RegExp])[] = [
   [{ replicaCount: 5 }, /replicaCount/],
   [{ replicas: 0 }, /replicas/],
@@ -35,6 +36,12 @@ const MISTAKES: readonly (readonly [object, RegExp])[] = [
   [{ continuousBackup: { enabled: true } }, /either continuousBackup.volume or/],
   [{ continuousBackup: { ...IN_BUCKET, volume: VOLUME } }, /either continuousBackup.volume or/],
   [{ continuousBackup: { enabled: true, url: "https://bucket" } }, /url/],
+  [{ ...ENCRYPTED, backup: EVERYTHING.backup }, /set backup.encryptionSecret, or .*noEncryption/],
+  [{ ...ENCRYPTED, continuousBackup: IN_BUCKET }, /set continuousBackup.encryptionSecret/],
+  [
+    { continuousBackup: { ...IN_BUCKET, encryptionSecret: "key", noEncryption: true } },
+    /mutually exclusive/,
+  ],
   [{ standby: { enabled: true } }, /either standby.volume or/],
   [{ standby: { enabled: true, volume: VOLUME } }, /requires standby.path/],
   [{ standby: IN_BUCKET, continuousBackup: IN_BUCKET }, /standby cannot be backed up/],
@@ -118,6 +125,13 @@ async function checkFollowers(): Promise<void> {
   const volume = await podOf({ continuousBackup: { enabled: true, volume: VOLUME } });
   assert.match(volume, /\/backups\/titan\.titan-continuous.*claimName: feed/s);
   assert.doesNotMatch(volume, /envFrom/);
+  const plain = await render({
+    ...ENCRYPTED,
+    backup: { ...EVERYTHING.backup, noEncryption: true },
+    continuousBackup: { ...IN_BUCKET, noEncryption: true },
+  });
+  for (const kind of ["CronJob", "Deployment"])
+    assert.match(resource(plain, kind), /--no-encryption/);
   const standby = await render({ standby: { enabled: true, volume: VOLUME, path: "primary" } });
   assert.match(resource(standby, "StatefulSet"), /"standby": true/);
   assert.match(resource(standby, "Deployment"), /restore\s+- \/backups\/primary\s+- --follow/);

@@ -22,7 +22,7 @@ test("a standby creates the keyspace of its compatibility mode only after promot
   const names = async () => (await client.admin.listKeyspaces()).map(({ name }) => name);
   expect(await names()).toEqual(["default"]);
 
-  await promote(client, undefined, { acceptPartial: true });
+  await promote(client, undefined, { primaryIsStopped: true, acceptPartial: true });
   await until("the keyspace", async () => (await names()).includes("kvstore"));
   expect(await put()).toMatchObject({ status: "SUCCESS" });
 }, 600_000);

@@ -30,7 +30,12 @@ const VALUES = {
   networkPolicy: { enabled: true },
   monitoring: { dashboards: true },
   scaleDown: { timeout: "9m" },
-  backup: { enabled: true, keep: 1, volume: { persistentVolumeClaim: { claimName: "backups" } } },
+  backup: {
+    enabled: true,
+    keep: 1,
+    noEncryption: true,
+    volume: { persistentVolumeClaim: { claimName: "backups" } },
+  },
 };
 
 function report(text: string): void {

@@ -25,7 +25,12 @@ test.concurrent("an empty standby refuses reads and backups, and is promoted as 
     await expect(take(to, join(root, "new", "backup"))).rejects.toThrow("cannot be backed up");
   expect(await readdir(root)).toEqual([]);
 
-  expect(await promote(to, undefined, { acceptPartial: true })).toMatchObject({ isPartial: true });
+  await expect(promote(to, undefined, { acceptPartial: true })).rejects.toThrow(
+    "--primary-is-stopped",
+  );
+  expect(
+    await promote(to, undefined, { primaryIsStopped: true, acceptPartial: true }),
+  ).toMatchObject({ isPartial: true });
   expect(await to.get("a")).toBeUndefined();
 });
 

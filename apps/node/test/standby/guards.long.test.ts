@@ -1,5 +1,7 @@
 /** What keeps a standby from being promoted too early, or from missing changes. */
+import { once } from "node:events";
 import { cp, rm } from "node:fs/promises";
+import { createServer, type Socket } from "node:net";
 import { promote, restore } from "@titan/client/backup";
 import { expect, test } from "vitest";
 import { partsOf } from "../../src/wiring/running-node.js";
@@ -22,14 +24,39 @@ test.concurrent("a promotion detects that the primary is still running, even if 
   await Promise.all(
     [storage, undefined].map((location) => expect(promote(to, location)).rejects.toThrow(running)),
   );
+  await expect(promote(to, undefined, { primaryIsStopped: true })).rejects.toThrow(running);
   expect((await to.status()).cluster?.standby).toBeDefined();
 
   await primary.stop("n1");
   const { warnings } = await promote(to, undefined);
-  expect(warnings).toContainEqual(expect.stringContaining("may only be cut off"));
-  expect(warnings).toContainEqual(expect.stringContaining("no backup was given"));
-  expect(warnings).toContainEqual(expect.stringContaining(`(${primary.endpoint("n1")}: `));
+  expect(warnings).toEqual([expect.stringContaining("no backup was given")]);
   await to.put("a", "1");
+});
+
+test.concurrent.each([
+  ["is silent", (socket: Socket) => void socket.resume()],
+  ["breaks the handshake", (socket: Socket) => void socket.destroy()],
+])("a promotion needs the operator's statement if the primary's address %s", async (_, accept) => {
+  await using sites = await Sites.start({ shards: 1 });
+  const { primary, to, storage } = sites;
+  const follower = sites.follow();
+  await sites.saved();
+  await follower.stop();
+  const address = primary.endpoint("n1");
+  await primary.stop("n1");
+  const server = createServer((socket) => accept(socket.on("error", () => {})));
+  await once(server.listen(Number(address.split(":")[1]), "127.0.0.1"), "listening");
+  try {
+    await expect(promote(to, storage)).rejects.toMatchObject({
+      code: "BACKUP_MISMATCH",
+      outcome: "not-applied",
+      message: expect.stringMatching(new RegExp(`cut off.*${address}: .*--primary-is-stopped`)),
+    });
+    expect((await to.status()).cluster?.standby).toMatchObject({ state: "empty" });
+    expect(await promote(to, storage, { primaryIsStopped: true })).toMatchObject({ warnings: [] });
+  } finally {
+    server.close();
+  }
 });
 
 test.concurrent("a standby's restore stops before a delta that exceeds the lowest limit of any node", async () => {

@@ -43,7 +43,7 @@ test("a promotion that is given an earlier backup applies the backup that the st
   const { old, feed } = await withLateWrite(sites);
   const { warnings } = await promote(sites.to, old);
   expect(await contents(sites.to)).toEqual({ first: "v", second: "v", late: "v" });
-  expect(warnings.slice(1)).toEqual([expect.stringContaining(`the rest of ${feed} is applied`)]);
+  expect(warnings).toEqual([expect.stringContaining(`the rest of ${feed} is applied`)]);
 });
 
 test.each(["omitted", "lost", "forced"])(

@@ -79,6 +79,17 @@ spec:
     spec: {{- include "titan.cliPod" (dict "root" . "args" $args) | nindent 6 }}
 {{- end }}
 
+{{/* Fails if a backup would expose encrypted data without consent. Takes root and the name of the backup's values. */}}
+{{- define "titan.checkBackupEncryption" -}}
+{{- $backup := get .root.Values .name }}
+{{- if and $backup.encryptionSecret $backup.noEncryption }}
+  {{- fail (printf "%s.encryptionSecret and %s.noEncryption are mutually exclusive" .name .name) }}
+{{- end }}
+{{- if and .root.Values.encryption.existingSecret (not $backup.encryptionSecret) (not $backup.noEncryption) }}
+  {{- fail (printf "the volumes are encrypted, but the backup would not be: set %s.encryptionSecret, or accept that with %s.noEncryption" .name .name) }}
+{{- end }}
+{{- end }}
+
 {{- define "titan.backupCronJob" -}}
 {{- $backup := .Values.backup }}
 {{- if include "titan.isStandby" . }}
@@ -87,6 +98,8 @@ spec:
 {{- if not $backup.volume }}{{ fail "backup.enabled requires backup.volume" }}{{ end }}
 {{- $args := list "backup" (printf "/backups/%s.%s" (include "titan.name" .) .Release.Namespace) "--keep" (int $backup.keep) }}
 {{- if $backup.encryptionSecret }}{{ $args = append $args "--encryption-key-file=/etc/titan/backup-key/key" }}{{ end }}
+{{- include "titan.checkBackupEncryption" (dict "root" . "name" "backup") }}
+{{- if $backup.noEncryption }}{{ $args = append $args "--no-encryption" }}{{ end }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:

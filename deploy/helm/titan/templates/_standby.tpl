@@ -38,6 +38,8 @@ spec:
 {{- $directory := printf "%s.%s-continuous" (include "titan.name" .) .Release.Namespace }}
 {{- $location := include "titan.feedLocation" (dict "name" "continuousBackup" "values" $backup "directory" $directory) }}
 {{- $args := list "backup" $location "--follow" "--keep" (int ($backup.keep | default 7)) }}
+{{- include "titan.checkBackupEncryption" (dict "root" . "name" "continuousBackup") }}
+{{- if $backup.noEncryption }}{{ $args = append $args "--no-encryption" }}{{ end }}
 {{- $spool := $backup.spoolVolume | default (dict "emptyDir" dict) }}
 {{- include "titan.cliDeployment" (dict "root" . "component" "follower" "args" $args "backup" $backup "spool" $spool) }}
 {{- end }}

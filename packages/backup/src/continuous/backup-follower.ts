@@ -105,14 +105,23 @@ export class BackupFollower {
     this.#timing = timing;
     this.#checkedMs = calls.clock.monotonicMs();
     const warn = (message: string) => this.#warn(message);
-    const { encryptionKey, keyspaces, prefix, timeoutMs } = options;
+    const { encryptionKey, encryption, keyspaces, prefix, timeoutMs } = options;
     const { signal } = this.#background;
     const { access } = store.identity;
     this.#spool = new Spool({ ...spool, clock: calls.clock, target: store, signal, warn });
     this.#cuts = new CutWriter(calls, store, this.#spool, warn, timing.intervalMs);
     this.#bases = new BaseKeeper({
       ...{ calls, store, warn, ...timing },
-      options: { encryptionKey, keyspaces, prefix, access, timeoutMs, signal, onWarning: warn },
+      options: {
+        encryptionKey,
+        encryption,
+        keyspaces,
+        prefix,
+        access,
+        timeoutMs,
+        signal,
+        onWarning: warn,
+      },
       nextCut: () => this.#nextCut(),
     });
   }

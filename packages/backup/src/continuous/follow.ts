@@ -5,6 +5,7 @@ import { homedir } from "node:os";
 import { isAbsolute, join, resolve, sep } from "node:path";
 import { checkOptions, onAbort, randomHex, reasonOf } from "@titan/platform";
 import { readTable } from "@titan/platform/option-table";
+import { checkEncryption, checkEncryptionOptions } from "../create/encryption-guard.js";
 import { reportFailedStart } from "../create/status-report.js";
 import { FEED_FILE } from "../format/feed-names.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
@@ -37,7 +38,14 @@ const TIMING = {
   retryForMs: { default: HOUR_MS, check: checkInterval },
 };
 const { resume: _, ...SHARED_OPTIONS } = TRANSFER_OPTIONS;
-const OPTIONS = { ...SHARED_OPTIONS, ...TIMING, keep: true, spool: true, spoolBytes: true };
+const OPTIONS = {
+  ...SHARED_OPTIONS,
+  ...TIMING,
+  encryption: true,
+  keep: true,
+  spool: true,
+  spoolBytes: true,
+};
 /** Each cut briefly blocks the cluster's writes. */
 const MIN_INTERVAL_MS = 100;
 /** How long the last cut may take after the signal. Kubernetes kills a pod after 30 s. */
@@ -51,6 +59,7 @@ export async function followBackup(
   options: FollowOptions = {},
 ): Promise<FollowProgress> {
   checkOptions(options, OPTIONS, "followBackup()");
+  checkEncryptionOptions(options);
   const timing = timingOf(options);
   const { signal, timeoutMs } = options;
   const end = new AbortController();
@@ -79,7 +88,9 @@ export async function followBackup(
     const warn = async (message: string) => options.onWarning?.(message);
     const deps = known && { ...spoolOf(known), clock: calls.clock, signal: end.signal, warn };
     const open = () => openOrCreate(calls, storage, options);
-    const store = await (deps ? openWhileSpooling(calls, deps, timing, open) : open());
+    const store = await (deps
+      ? openWhileSpooling(calls, deps, { ...options, ...timing }, open)
+      : open());
     const replacedId = known?.identity.id === store.identity.id ? undefined : known?.identity.id;
     if (replacedId !== undefined) {
       await warn(
@@ -154,8 +165,9 @@ async function openOrCreate(
   const selection = toSelection({ keyspaces, prefix });
   const access = options.access ?? isEverything(selection);
   let store = await FeedStore.open(storage, encryptionKey);
+  if (store === undefined) await checkEmpty(storage);
+  await checkEncryption(calls, options);
   if (store === undefined) {
-    await checkEmpty(storage);
     const clusterId = await probeCluster(calls, selection);
     const identity = { id: randomHex(calls.random, 32), clusterId, selection, access };
     await FeedStore.create(storage, encryptionKey, identity);

@@ -4,8 +4,10 @@
  */
 
 import { reasonOf, waitFor } from "@titan/platform";
+import { checkEncryption } from "../create/encryption-guard.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
-import { BackupError, isStorageOutage, permanent } from "../model/errors.js";
+import { BackupError, hasCode, isStorageOutage, permanent } from "../model/errors.js";
+import type { FollowOptions } from "../model/feed-options.js";
 import { memoryStorage } from "../storage/memory-storage.js";
 import type { Timing } from "./backup-follower.js";
 import { CutWriter } from "./cut-writer.js";
@@ -21,10 +23,11 @@ const ROUND_MS = 1_000;
 export async function openWhileSpooling(
   calls: ClusterCalls,
   deps: SpoolDeps,
-  { intervalMs, retryForMs }: Timing,
+  options: FollowOptions & Timing,
   open: () => Promise<FeedStore>,
 ): Promise<FeedStore> {
   const { clock, signal, warn } = deps;
+  const { intervalMs, retryForMs } = options;
   const noAnswerError = () => new BackupError("BACKUP_IO", "the target does not answer");
   // Nothing is uploaded from here, since the target may have another feed by now.
   const offline = memoryStorage({ intercept: () => Promise.reject(permanent(noAnswerError())) });
@@ -49,7 +52,12 @@ export async function openWhileSpooling(
     if (store !== undefined) return store;
     if (!isStorageOutage(error) || signal.aborted || clock.monotonicMs() >= endMs) throw error;
     if (round === 0) await warn(`cuts are only being spooled; retrying: ${reasonOf(error)}`);
-    // The next round retries, and the follower reports a gap if one results.
-    await cuts.advance("regular").catch(() => {});
+    try {
+      await checkEncryption(calls, options);
+      await cuts.advance("regular");
+    } catch (failure) {
+      // Otherwise the next round retries, and the follower reports a gap if one results.
+      if (hasCode(failure, "BACKUP_KEY")) throw failure;
+    }
   }
 }

@@ -29,12 +29,14 @@ import {
 import { type BackupStorage, isStorage } from "../model/storage.js";
 import { openStorage } from "../storage/open-storage.js";
 import { checkOrigin, readSeries } from "./backup-origin.js";
+import { checkEncryption, checkEncryptionOptions } from "./encryption-guard.js";
 import { inPages, PinReader } from "./pin-reader.js";
 import { isSnapshotLost, Pins } from "./pins.js";
 import { reportBackup } from "./status-report.js";
 
 const OPTIONS = {
   ...TRANSFER_OPTIONS,
+  encryption: true,
   base: true,
   stale: true,
   allowMissingShards: true,
@@ -72,6 +74,7 @@ export async function backup(
   mayResume: (error: unknown) => boolean = () => true,
 ): Promise<BackupManifest> {
   checkOptions(options, OPTIONS, "backup()");
+  checkEncryptionOptions(options);
   const { signal } = options;
   const target =
     typeof destination === "string" ? openStorage(destination, { signal }) : destination;
@@ -128,6 +131,7 @@ async function run(job: Job, mayResume: (error: unknown) => boolean): Promise<Ba
   const { stale = false, allowMissingShards = false, series } = options;
   const selection = toSelection(options);
   const { clusterId, shards } = await calls.readMap();
+  await checkEncryption(calls, options);
   const wanted = { clusterId, baseId: base?.id ?? null, stale, selection };
   let plan = writer.tally.start?.plan;
   checkSame(base, { clusterId, selection }, "the base");
@@ -149,11 +153,6 @@ async function run(job: Job, mayResume: (error: unknown) => boolean): Promise<Ba
       const rescue = stale ? await checkPins(calls, plan, pins.all) : undefined;
       pins.prefer(rescue?.pins ?? []);
       const settings = await readSettings(calls, plan, options.access ?? isEverything(selection));
-      if (settings.protection?.encrypted === true && options.encryptionKey === undefined) {
-        await options.onWarning?.(
-          "the cluster is encrypted at rest, but this backup is not: use --encryption-key-file",
-        );
-      }
       await checkHints(job, plan);
       await writer.append({ type: "start", plan, settings, rescue });
     } else if (writer.tally.manifest === undefined) {

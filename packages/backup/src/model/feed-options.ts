@@ -5,6 +5,8 @@ import type { BackupProgress, TransferOptions } from "./options.js";
 import type { BackupStorage } from "./storage.js";
 
 export interface FollowOptions extends Omit<TransferOptions, "resume" | "onProgress" | "signal"> {
+  /** `false` allows a backup without a key of a cluster that is encrypted at rest. @default refused */
+  readonly encryption?: false | undefined;
   /**
    * Stops the backup follower. It saves the latest changes, and rejects if it cannot within 25
    * seconds.

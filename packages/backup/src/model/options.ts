@@ -55,6 +55,8 @@ export interface TransferOptions extends VerifyOptions {
 }
 
 export interface BackupOptions extends TransferOptions {
+  /** `false` allows a backup without a key of a cluster that is encrypted at rest. @default refused */
+  readonly encryption?: false | undefined;
   /** Makes it incremental: an earlier backup's manifest, or the path of the backup or manifest. */
   readonly base?: string | BackupManifest | undefined;
   /** Reads surviving replicas without a majority. Writes may be missing. @default false */

@@ -1,6 +1,6 @@
 /**
  * Checks that the primary cluster has stopped before its standby is promoted, so that the two never
- * both accept writes. `checkSilent` tries to reach the primary's nodes, and `checkStopped` watches
+ * both accept writes. `checkNodesStopped` tries to reach the primary's nodes, and `checkStopped` watches
  * whether its continuous backup still grows.
  *
  * The *follower* is the process that writes that backup. At each interval it stores a *cut*: a
@@ -24,6 +24,9 @@ const QUIET = { intervals: 2.5, minMs: 2_500, maxMs: 15_000 };
 const POLL_MS = 250;
 const PROBE_MS = 2_000;
 const ADVICE = "stop the primary and its follower first, or use --force";
+const STATE_IT =
+  "make sure that it is stopped or that no client can reach it, and then add --primary-is-stopped (SDK: primaryIsStopped)";
+const REFUSED = /^connect ECONNREFUSED\b/;
 
 interface Primary {
   readonly clusterId: string;
@@ -31,36 +34,48 @@ interface Primary {
 }
 
 /**
- * Checks that no node of the primary answers. An idle backup is not enough evidence, since only its
- * follower may have stopped.
- * @returns a warning, since a primary that does not answer may still be running
- * @throws BackupError `BACKUP_MISMATCH` if a node of the primary answers
+ * Checks that the primary's nodes have stopped. An idle backup is not enough evidence, since only its
+ * follower may have stopped. Nor is silence: only a refused connection shows that a machine is
+ * reachable and runs no node.
+ * @param isStated whether the operator has stated that the primary is stopped
+ * @throws BackupError `BACKUP_MISMATCH` if a node answers, or if one may be running and nothing is stated
  */
-export async function checkSilent(calls: ClusterCalls, primary: Primary): Promise<string> {
+export async function checkNodesStopped(
+  calls: ClusterCalls,
+  primary: Primary,
+  isStated: boolean,
+): Promise<void> {
   const { clusterId } = primary;
   const endpoints = primary.endpoints.slice(0, MAX_ENDPOINTS);
   const probe = calls.connection.openProbe(PROBE_MS);
-  const advice = "make sure that it is stopped, or that no client can reach it";
-  if (probe === undefined || endpoints.length === 0)
-    return `the primary could not be asked whether it is running: ${advice}`;
+  if (probe === undefined || endpoints.length === 0) {
+    if (isStated) return;
+    throw mismatch(`the primary cannot be asked whether it is running: ${STATE_IT}`);
+  }
   const { signal } = calls.options;
   const end = new AbortController();
   const cancel = onTimeoutOrAbort(calls.clock, PROBE_MS, signal, () => end.abort());
   // Report each node's error, so that a rejected certificate is not mistaken for a stopped node.
-  const failures = endpoints.map((address) => `${address}: no answer`);
-  const ask = (address: string, at: number): Promise<string> =>
+  const doubts = new Map(endpoints.map((address) => [address, "no answer"]));
+  const ask = (address: string): Promise<string> =>
     askNode(probe, address, clusterId, end.signal).catch((error: unknown) => {
-      if (!end.signal.aborted) failures[at] = `${address}: ${reasonOf(error)}`;
+      if (REFUSED.test(reasonOf(error))) doubts.delete(address);
+      else if (!end.signal.aborted) doubts.set(address, reasonOf(error));
       throw error;
     });
   const running = await Promise.any(endpoints.map(ask)).catch(() => undefined);
   cancel();
   end.abort();
   signal?.throwIfAborted();
-  if (running === undefined)
-    return `the primary was not reached, but it may only be cut off from here: ${advice} (${failures.join("; ")})`;
+  if (running !== undefined) {
+    throw mismatch(
+      `the primary is running at ${running}, and both clusters would accept writes: stop its nodes first, or use --force`,
+    );
+  }
+  if (isStated || doubts.size === 0) return;
+  const reasons = [...doubts].map(([address, reason]) => `${address}: ${reason}`).join("; ");
   throw mismatch(
-    `the primary is running at ${running}, and both clusters would accept writes: stop its nodes first, or use --force`,
+    `the primary was not reached, but it may only be cut off from here (${reasons}): ${STATE_IT}`,
   );
 }
 

@@ -23,12 +23,17 @@ import type { BackupStorage } from "../model/storage.js";
 import { checkMinToken, latestNodeTime, revisionFloorOf } from "../restore/restore-revisions.js";
 import { isSuperseded } from "../restore/stepped-writer.js";
 import { STANDBY_OPTIONS, type StandbyOptions, toIso } from "./follow-restore.js";
-import { checkSilent, checkStopped } from "./primary-liveness.js";
+import { checkNodesStopped, checkStopped } from "./primary-liveness.js";
 import { positionOf, StandbyLoader, toRecorded } from "./standby-loader.js";
 import { checkPrimary, readStandby, StandbyTerm, selectionWarning } from "./standby-term.js";
 
 export interface PromoteOptions extends StandbyOptions {
-  /** Promotes without checking that the primary has stopped. @default false */
+  /**
+   * States that the primary is stopped, or that no client can reach it. It is needed unless every
+   * recorded address of the primary refuses the connection. @default false
+   */
+  readonly primaryIsStopped?: boolean | undefined;
+  /** Promotes even if the primary is running, or its last writes are missing. @default false */
   readonly force?: boolean | undefined;
   /** Promotes a standby that is empty, or in which transactions may be partial. @default false */
   readonly acceptPartial?: boolean | undefined;
@@ -64,7 +69,13 @@ interface Job {
   readonly recorded?: Source | undefined;
 }
 
-const OPTIONS = { ...STANDBY_OPTIONS, force: true, acceptPartial: true, minToken: true } as const;
+const OPTIONS = {
+  ...STANDBY_OPTIONS,
+  primaryIsStopped: true,
+  force: true,
+  acceptPartial: true,
+  minToken: true,
+} as const;
 /** A promotion warns of a moment that is older than this. */
 const STALE_MS = 60_000;
 /** How long a running restorer gets to finish its delta, when there is no backup to finish it from. */
@@ -81,7 +92,7 @@ export async function promote(
 ): Promise<PromoteResult> {
   checkOptions(options, OPTIONS, "promote()");
   checkMinToken(options.minToken);
-  checkBooleans(options, ["force", "acceptPartial"]);
+  checkBooleans(options, ["primaryIsStopped", "force", "acceptPartial"]);
   const calls = new ClusterCalls(connection, options);
   const warnings: string[] = [];
   const warn = async (message: string): Promise<void> => {
@@ -112,7 +123,8 @@ async function run(
     endpoints = positionOf(first.progress)?.endpoints ?? [],
   } = location === undefined ? {} : await inspect(job, location, first).catch(withAdvice);
   const clusterId = feed?.identity.clusterId ?? first.progress?.primaryClusterId ?? "";
-  if (options.force !== true) await job.warn(await checkSilent(calls, { clusterId, endpoints }));
+  if (options.force !== true)
+    await checkNodesStopped(calls, { clusterId, endpoints }, options.primaryIsStopped === true);
   const given = feed && location !== undefined ? { feed, location } : undefined;
   const recorded = await openRecorded(job, first.progress, given);
   const hasBackup = given !== undefined;

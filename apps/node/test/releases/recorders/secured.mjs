@@ -38,9 +38,10 @@ async function writeKeys(release, client) {
 async function writeBackups(release, client, folder) {
   const { backup } = await release.load("client/dist/backup");
   for (const [name, encryptionKey] of [["plain"], ["sealed", BACKUP_KEY]]) {
-    const base = await backup(client, join(folder, name), { encryptionKey });
+    const options = encryptionKey === undefined ? { encryption: false } : { encryptionKey };
+    const base = await backup(client, join(folder, name), options);
     await client.put("incremental", name);
-    await backup(client, join(folder, `${name}-incremental`), { encryptionKey, base });
+    await backup(client, join(folder, `${name}-incremental`), { ...options, base });
   }
 }
 
