@@ -632,6 +632,9 @@ importers:
       keyv:
         specifier: 'catalog:'
         version: 5.6.0
+      keyv-6:
+        specifier: 'catalog:'
+        version: keyv@6.2.0
       sql.js:
         specifier: 'catalog:'
         version: 1.17.0
@@ -647,10 +650,6 @@ importers:
       zod:
         specifier: 'catalog:'
         version: 4.6.7
-    optionalDependencies:
-      keyv-6:
-        specifier: 'catalog:'
-        version: keyv@6.2.0
 
   packages/backup:
     devDependencies:
@@ -7666,8 +7665,7 @@ snapshots:
     dependencies:
       function-bind: 1.1.2
 
-  hookified@3.3.1:
-    optional: true
+  hookified@3.3.1: {}
 
   html-escaper@2.0.2: {}
 
@@ -7976,7 +7974,6 @@ snapshots:
   keyv@6.2.0:
     dependencies:
       hookified: 3.3.1
-    optional: true
 
   klaw@3.0.0:
     dependencies:

@@ -35,7 +35,7 @@ catalog:
   fast-check: ^4.10.2
   jsonc-parser: ^3.3.1
   keyv: ^5.6.0
-  # Keyv 6 needs Node.js 22.19, so it is an optional dependency, which older versions do not install.
+  # Keyv 6 asks for Node.js 22.19, which rules out `engineStrict`. Its tests pass on Node.js 20 too.
   keyv-6: npm:keyv@^6.2.0
   lmdb: ^3.5.6
   nice-grpc: ^2.1.18
@@ -84,5 +84,4 @@ ignoredBuiltDependencies:
   - msgpackr-extract
   - protobufjs
   - workerd
-engineStrict: true
 autoInstallPeers: true

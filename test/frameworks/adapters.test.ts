@@ -30,8 +30,7 @@ beforeAll(async () => {
   for (const path of ["node_modules", "examples/node_modules"]) {
     await symlink(join(ROOT, path), join(scratch, path));
   }
-  // pnpm passes on the workspace's `engineStrict`, which a user's npm does not have.
-  const flags = ["--engine-strict=false", "--prefer-offline", "--no-audit", "--no-fund"];
+  const flags = ["--prefer-offline", "--no-audit", "--no-fund"];
   expect(await npm("install", ...flags)).toBe(0);
 }, 900_000);
 afterAll(() => rm(scratch, { recursive: true, force: true, maxRetries: 3 }));

@@ -14,10 +14,9 @@ import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 
 /** Keyv's iterator would take this value for an expired entry, and delete it. */
 const RECORD = '{"id":2,"expires":4000000000}';
-const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
 const KEYV_VERSIONS = [
-  { version: 5, name: "keyv", isInstalled: true },
-  { version: 6, name: "keyv-6", isInstalled: major > 22 || (major === 22 && minor >= 19) },
+  { version: 5, name: "keyv" },
+  { version: 6, name: "keyv-6" },
 ];
 
 /** Each has the key `record`, which belongs to the application. */
@@ -56,9 +55,7 @@ beforeEach(() => {
   return () => warn.mockRestore();
 });
 
-describe.each(KEYV_VERSIONS)("Keyv $version", ({ version, name, isInstalled }) => {
-  beforeEach(({ skip }) => skip(!isInstalled, "Keyv 6 needs Node.js 22.19"));
-
+describe.each(KEYV_VERSIONS)("Keyv $version", ({ version, name }) => {
   function open(store: KeyvBitcask | KeyvTitan, namespace?: string): Keyv {
     const module = createRequire(import.meta.url)(name) as { Keyv: typeof Keyv };
     onTestFinished(() => store.disconnect());
