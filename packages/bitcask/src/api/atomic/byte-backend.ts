@@ -19,7 +19,7 @@ import type {
   TakeOptions,
   UpdateOptions,
 } from "./requests.js";
-import type { Decodes } from "./takes.js";
+import type { Decoder } from "./takes.js";
 import type { ByteResult, ByteTxn } from "./transaction.js";
 
 /**
@@ -66,5 +66,5 @@ export interface ByteBackend {
   setExpiry(key: Uint8Array, ttlMs: number | undefined, options?: WriteOptions): Promise<boolean>;
   deleteRange(range: BoundedRange, options: DeleteRangeOptions): Promise<number>;
   /** An entry for which `decodes` is false is returned too, but is held instead of removed. */
-  take(range: BoundedRange, options: TakeOptions, decodes?: Decodes): Promise<ByteEntry[]>;
+  take(range: BoundedRange, options: TakeOptions, decoder?: Decoder): Promise<ByteEntry[]>;
 }

@@ -4,11 +4,12 @@
  * time. An entry that the caller cannot decode is always held.
  */
 
-import { checkPositive, TAKE_OPTIONS, takeHoldMs } from "@titan/kv-common";
+import { attempt, checkPositive, TAKE_OPTIONS, takeHoldMs } from "@titan/kv-common";
 import type { OptionNames } from "@titan/platform";
 import { checkCall } from "../../engine/call-arguments.js";
 import type { QueuedRecord } from "../../engine/write/write-backlog.js";
 import { RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
+import { createCoding, decodeEntry, type ViewOptions } from "../../model/coding.js";
 import { notApplied } from "../../model/errors.js";
 import { Holds } from "./holds.js";
 import {
@@ -29,6 +30,17 @@ const MAX_LIMIT = 1000;
 
 /** Whether the caller can decode an entry. */
 export type Decodes = (entry: ByteEntry) => boolean;
+
+/** How the caller of a take decodes its entries. */
+export interface Decoder {
+  readonly decodes: Decodes;
+  readonly view: ViewOptions;
+}
+
+export function decodesAs(view: ViewOptions): Decodes {
+  const coding = createCoding(view);
+  return (entry) => attempt(() => decodeEntry(coding, entry)) !== undefined;
+}
 
 /** @throws TypeError, RangeError */
 export function checkTake(options: TakeOptions): BoundedRange {
@@ -61,8 +73,8 @@ export class Takes {
     const decide = (): Decision<ByteEntry[]> => this.#decide(range, limit, holdMs, decodes);
     const extent = { rows: limit, bytes: this.#state.store.options.maxBatchBytes };
     const needs = () => ({ scope: range, reads: warmRange(this.#state, range, extent) });
-    const attempt = () => changeWithin(this.#state, 0, options, decide, needs());
-    return waitMs > 0 ? this.waiting.run(range, waitMs, signal, attempt) : attempt();
+    const tryOnce = () => changeWithin(this.#state, 0, options, decide, needs());
+    return waitMs > 0 ? this.waiting.run(range, waitMs, signal, tryOnce) : tryOnce();
   }
 
   /** Restores a hold on `key`. It must be called before any write is queued. */
@@ -78,8 +90,8 @@ export class Takes {
       const [first] = freeVersions(this.#state, range, this.#holds);
       return { records: [], result: first ? [{ key: first.key, value: first.key }] : [] };
     };
-    const attempt = () => this.#state.change(0, "never", peek, { scope: [] });
-    await this.waiting.run(range, Number.POSITIVE_INFINITY, signal, attempt);
+    const tryOnce = () => this.#state.change(0, "never", peek, { scope: [] });
+    await this.waiting.run(range, Number.POSITIVE_INFINITY, signal, tryOnce);
   }
 
   #decide(

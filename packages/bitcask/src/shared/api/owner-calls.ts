@@ -81,7 +81,7 @@ export function ownerBackend(handle: Handle): ByteBackend {
       const request = { ...boundsOf(options), sync: handle.syncOf(options) };
       return handle.call("deleteRange", [request, options.allowOvertaking === true], options);
     },
-    take: (range, options, decodes) => take(handle, range, options, decodes),
+    take: (range, options, decoder) => take(handle, range, options, decoder),
   };
 }
 

@@ -122,7 +122,8 @@ interface Calls {
   expire(key: Bytes, ttlMs: number | undefined, sync: SyncMode): boolean;
   /** Owners up to 0.5.0 ignore the second argument, but would refuse it as one of the options. */
   deleteRange(options: DeleteRangeOptions, allowOvertaking: boolean): number;
-  take(options: TakeOptions): ByteEntry[];
+  /** With the names of built-in types, it removes only the entries that decode as these. */
+  take(options: TakeOptions, keys?: string, values?: string): ByteEntry[];
   /** @returns the keys in conflict, if any */
   commit(
     id: number,
