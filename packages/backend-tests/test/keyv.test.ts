@@ -112,11 +112,11 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
   });
 
   test("with ownsAllKeys and no namespace, clear and iterator cover the default namespace's unprefixed keys", async () => {
-    await open("keyv", BARE).set("k:1", 1);
+    await open("keyv", { ...BARE, store: owner() }).set("k:1", 1);
     const keyv = open("", { ...BARE, store: owner(), namespace: undefined });
     expect(await entriesOf(keyv)).toEqual(new Map([["k:1", 1]]));
     await keyv.clear();
-    expect(await open("keyv", BARE).has("k:1")).toBe(false);
+    expect(await adapter().has("k:1")).toBe(false);
   });
 
   test("another namespace's entry or another program's JSON is not mistaken for a legacy entry", async () => {
@@ -166,11 +166,21 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     expect(await open("a").get("k")).toBe(1);
   });
 
-  test("with the default namespace, unprefixed keys are stored without a prefix and clear is refused", async () => {
+  test("the default namespace refuses unprefixed keys, which may be another program's", async () => {
+    await adapter().set("k", "theirs");
     const keyv = open("keyv", BARE);
-    await keyv.set("k", 1);
+    await expect(keyv.set("k", 1)).rejects.toThrow("ownsAllKeys");
+    await expect(keyv.delete("k")).rejects.toThrow("ownsAllKeys");
+    expect(await adapter().get("k")).toBe("theirs");
+  });
+
+  test("with ownsAllKeys, the default namespace stores keys unchanged, and a new adapter clears them", async () => {
+    const reopen = () => open("keyv", { ...BARE, store: owner() });
+    await reopen().set("k", 1);
     expect(await adapter().get("k")).toBe('{"value":1}');
-    await expect(keyv.clear()).rejects.toThrow("give Keyv a namespace");
+    expect(await entriesOf(reopen())).toEqual(new Map([["k", 1]]));
+    await reopen().clear();
+    expect(await adapter().has("k")).toBe(false);
   });
 
   test("an adapter shared by several namespaces refuses calls whose namespace is ambiguous", async () => {

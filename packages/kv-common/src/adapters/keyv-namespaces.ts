@@ -33,8 +33,9 @@ const SHARED =
   "Keyv instances with different namespaces share one adapter, which cannot tell them apart; " +
   "give each its own adapter (adapters can share a client, store or directory)";
 const UNSCOPED =
-  "with useKeyPrefix: false and the default namespace, clear() and iterator() cannot find " +
-  "the entries; give Keyv a namespace";
+  "with useKeyPrefix: false and the default namespace, Keyv's keys cannot be told from others; " +
+  "set adapter.ownsAllKeys = true if the store or keyspace holds nothing else, or give Keyv a " +
+  "namespace and set adapter.legacyKeys = true to keep reading the stored entries";
 const UNOWNED =
   "without a namespace, clear() and iterator() would cover keys that may not be Keyv's; give Keyv " +
   "a namespace, or set adapter.ownsAllKeys = true if the store or keyspace holds nothing else";
@@ -84,8 +85,9 @@ export class KeyvNamespaces {
       throw new TypeError(SHARED);
     }
     if (namespace !== DEFAULT_NAMESPACE) return namespace + MARK + key;
+    if (this.#adapter.ownsAllKeys === true) return key;
     this.warn(UNSCOPED);
-    return key;
+    throw new TypeError(UNSCOPED);
   }
 
   /** The namespace's marker entry (see `MARKER_KEY`), if it has to be stored with these keys. */
@@ -131,9 +133,10 @@ export class KeyvNamespaces {
   scope(namespace?: string): Scope {
     const current = this.#current();
     if (this.#shared.size > 0) throw new TypeError(SHARED);
-    if (current === DEFAULT_NAMESPACE && this.#warnings.has(UNSCOPED))
-      throw new TypeError(UNSCOPED);
-    return new Scope(namespace ?? current, this);
+    const named = namespace ?? current;
+    // In the default namespace, an adapter that owns all keys may have stored some without a prefix.
+    const coversAll = named === DEFAULT_NAMESPACE && this.#adapter.ownsAllKeys === true;
+    return new Scope(coversAll ? "" : named, this);
   }
 
   /**
