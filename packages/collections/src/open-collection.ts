@@ -15,6 +15,7 @@ import { kindOf } from "./format/key-values.js";
 import { Layout } from "./format/layout.js";
 import { parseMigrations } from "./format/migration-list.js";
 import { deployOnOpen } from "./maintenance/deploy.js";
+import { computablePaths } from "./maintenance/indexed-defaults.js";
 import type {
   CheckedIndexes,
   Collection,
@@ -150,7 +151,13 @@ export async function openCollection(
     store,
     layout,
     declared: indexes.map((index) => withStoredCondition(index, codec)),
-    indexed: { paths, filled: [], unfilled: [], unstored: [] },
+    indexed: {
+      paths,
+      computable: computablePaths(schema, paths),
+      filled: [],
+      unfilled: [],
+      unstored: [],
+    },
     definitions,
     codec,
     seenDefaults: seenDefaults.of(db, name, schema),
@@ -220,6 +227,7 @@ function checkIndex(name: string, index: unknown, schema: StandardSchema | undef
     fields: paths,
     unique: isSet("unique"),
     ...(isSet("includeMissing", paths.length > 1) && { includeMissing: true }),
+    ...(paths.length > 1 && index["includeMissing"] === undefined && { isMissingImplied: true }),
     ...(isSet("ignoreCase") && { ignoreCase: true }),
     where: checkCondition(where, subject),
   };

@@ -89,6 +89,7 @@ test.each<[string, unknown, object]>([
   ],
   ["a whole object", User.extend({ mail: z.object({ token }).prefault({}) }), {}],
   ["the current time", User.extend({ at: z.number().default(() => Date.now()) }), {}],
+  ["a time in a day", User.extend({ at: z.number().default(() => Date.now() + 864e5) }), {}],
   ["a date with a codec", User.extend({ at: date.default(() => new Date()) }), {}],
   ["a transform", User.extend({ token: z.string().optional() }).transform(addToken), {}],
   [
@@ -135,13 +136,42 @@ test("an older version stores its default in a migrated record", async () => {
   expect(await newer.get(1)).toEqual({ id: 1, name: "Ada", runs: 1, token });
 });
 
-test("count and deleteMany fail only if their filter reads a value that is not stored", async () => {
-  const { users } = await deploy(WithToken);
-  const filter = (user: { token: string }) => user.token > "8";
-  await expect(users.count({ filter })).rejects.toMatchObject(NOT_STORED);
-  await expect(users.deleteMany({ filter })).rejects.toMatchObject(NOT_STORED);
-  expect(await users.count({ filter: (user) => user.name === "Ada" })).toBe(1);
-  expect(await users.deleteMany({ filter: (user) => user.name === "Ada" })).toBe(1);
+describe.each(["store", "test server"])("a filter on the %s", (backend) => {
+  const isLate = (user: { token: string }) => user.token > "8";
+
+  async function deployMany(schema: z.ZodType) {
+    const deployed = await deploy(schema, {}, backend);
+    await deployed.bare.putMany(Array.from({ length: 40 }, (_, at) => ({ id: at, name: `${at}` })));
+    return deployed;
+  }
+
+  describe.each([WithToken, WithToken.readonly()])("with schema %#", (schema) => {
+    test.each([false, true])("counts what later reads show (transaction: %s)", async (isInside) => {
+      const { db, users } = await deployMany(schema);
+      const count = isInside
+        ? await db.transaction((tx) => users.in(tx).count({ filter: isLate }))
+        : await users.count({ filter: isLate });
+      expect((await users.list({ filter: isLate })).items).toHaveLength(count);
+    });
+
+    test.each([false, true])("leaves no match undeleted (transaction: %s)", async (isInside) => {
+      const { db, users } = await deployMany(schema);
+      const deleted = isInside
+        ? await db.transaction((tx) => users.in(tx).deleteMany({ filter: isLate }))
+        : await users.deleteMany({ filter: isLate });
+      const { items } = await users.list();
+      expect([items.length, items.filter(isLate)]).toEqual([40 - deleted, []]);
+    });
+  });
+});
+
+test("a default that follows the clock by seconds is stored once it has changed", async () => {
+  const until = z.number().default(() => Math.floor(Date.now() / 1000) + 3600);
+  const { bare, users } = await deploy(User.extend({ until }));
+  await users.get(1);
+  vi.setSystemTime(Date.now() + 60_000);
+  const shown = await users.get(1).finally(() => vi.useRealTimers());
+  expect(await bare.get(1)).toEqual(shown);
 });
 
 test("a read-only program is refused until the migration that the error names has run", async () => {

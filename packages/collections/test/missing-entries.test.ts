@@ -44,6 +44,17 @@ describe.each(["store", "test server"])("on the %s", (backend) => {
     expect(await city.deleteMany(IN_BERN)).toBe(3);
   });
 
+  test("a deletion takes null as its lower bound only if the index declares includeMissing", async () => {
+    const { db, dump } = await openStore(backend);
+    const users = await open(db);
+    await users.putMany(USERS);
+    for (const bound of [{ gt: null }, { gte: null }])
+      await expect(users.by.city.deleteMany({ ...IN_BERN, ...bound })).rejects.toThrow("is null");
+    expect(JSON.stringify(await dump("c#definition"))).not.toContain("isMissingImplied");
+    const declared = await open(db, { includeMissing: true });
+    expect(await declared.by.city.deleteMany({ ...IN_BERN, gt: null })).toBe(1);
+  });
+
   test("opening adds the missing entries, which never collide in a unique index", async () => {
     const { db } = await openStore(backend);
     const old = await storeOld(db, USERS, { unique: true });

@@ -48,6 +48,16 @@ describe.each<[string, unknown]>([
   });
 });
 
+test("a writer that has the index, but stores its field as given, leaves no stale entry", async () => {
+  const { db } = await openStore();
+  const older = await open(db, { schema: Post.extend({ words: z.string().array() }), indexes });
+  const newer = await open(db, { schema: Post.transform(withWords), indexes });
+  await newer.put({ id: 1, title: "cheap pills" });
+  await older.patch(1, { title: "garden birds" });
+  expect(await newer.by.word.count({ prefix: ["pills"] })).toBe(0);
+  expect(await newer.by.word.count({ prefix: ["birds"] })).toBe(1);
+});
+
 test("a stored index learns that it is derived, and a value that is no longer derived is free", async () => {
   const { db, json } = await openStore();
   const schema = Post.transform((post) => ({

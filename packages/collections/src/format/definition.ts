@@ -46,7 +46,10 @@ export interface Definition {
 }
 
 /** An index as the program declares it. */
-export type DeclaredIndex = Omit<IndexStatus, "state">;
+export type DeclaredIndex = Omit<IndexStatus, "state"> & {
+  /** Set if the index has `includeMissing` although the program does not say so. It is not stored. */
+  readonly isMissingImplied?: true;
+};
 
 /** The oldest format that can hold a definition, so that a rollback of Titan can still read it. */
 export function formatOf(stored: StoredDefinition): number {

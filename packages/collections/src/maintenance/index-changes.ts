@@ -63,7 +63,7 @@ export async function withDeclaredIndexes(
     return false;
   };
   let { lastIndex } = old.stored;
-  for (const index of added) {
+  for (const { isMissingImplied: _, ...index } of added) {
     let id: string;
     while (await isUsed((id = `${index.name}.${++lastIndex}`))) dropped.push(id);
     tx.delete(layout.buildKey(id));

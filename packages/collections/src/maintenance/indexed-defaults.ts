@@ -9,6 +9,7 @@ import {
   declaresDefault,
   hasKnownStructure,
   hasRecordChecks,
+  type StandardSchema,
   storedKindsAt,
 } from "@titan/kv-common";
 import { fieldsReadBy } from "../format/conditions.js";
@@ -94,6 +95,17 @@ export async function findDefaults(
     isUnknown: sampled === undefined && undeclared.length > 0,
     isLacking: lacking.length > 0,
   };
+}
+
+/** The paths for which the schema's structure does not rule out that it computes their values. */
+export function computablePaths(
+  schema: StandardSchema | undefined,
+  paths: readonly string[],
+): string[] {
+  if (schema === undefined) return [];
+  return paths.filter((path) =>
+    storedKindsAt(schema, stepsOf(path)).some((kind) => kind === "derived" || kind === "unknown"),
+  );
 }
 
 export function defaultsOf(index: DeclaredIndex, { paths }: Defaults): string[] {

@@ -15,11 +15,23 @@ import { showsCurrentTime } from "./current-times.js";
 const FIRST_TRIALS = 100;
 /** Bounds the work of those trials on a large record. */
 const TRIAL_CHARACTERS = 1024 * 1024;
-const MAX_FIELDS = 1000;
+const MAX_FIELDS = 100;
+/** Bounds the wait for the next millisecond, in case a test has stopped the clock. */
+const MAX_CLOCK_READS = 100_000;
 const GENERATED = null;
 
-/** For each field that a record has lacked, the content of its first value, or `GENERATED`. */
-export type SeenDefaults = Map<string, string | typeof GENERATED>;
+/** The first record that lacked a field, and the value that it got. */
+interface FirstValue {
+  readonly text: string;
+  readonly id: string;
+  readonly path: JsonPath;
+  readonly content: string;
+  /** When the record last gave that value. */
+  confirmedAtMs: number;
+}
+
+/** What is known about each field that a record has lacked. */
+export type SeenDefaults = Map<string, FirstValue | typeof GENERATED>;
 
 export const seenDefaults = new Memory<SeenDefaults>(() => new Map());
 
@@ -56,27 +68,46 @@ export function decodeWithDefaults(
 }
 
 function generatedAmong(
-  { codec, seenDefaults: seen }: Context,
+  context: Context,
   text: string,
   id: string,
   added: readonly AddedValue[],
 ): JsonPath[] {
+  const { codec, seenDefaults: seen } = context;
   const reads: unknown[] = [];
   const read = (trial: number): unknown => (reads[trial] ??= codec.decode(text, id));
   const isGenerated = ({ path, value }: AddedValue): boolean => {
     const field = toFieldPath(path);
-    const [known, content] = [seen.get(field), attempt(() => contentOf(value))];
-    if (known === GENERATED) return true;
+    const [first, content] = [seen.get(field), attempt(() => contentOf(value))];
+    if (first === GENERATED) return true;
     // A value that JSON cannot hold could not be stored either.
-    if (content === undefined || content === known) return false;
+    if (content === undefined || content === first?.content) return false;
     if (showsCurrentTime(content, text)) return true;
-    const isFirst = known === undefined && seen.size < MAX_FIELDS;
+    const isFirst = first === undefined && seen.size < MAX_FIELDS;
+    // A default such as "in one day" repeats its value within one millisecond.
+    if (isFirst && reads.length === 0) awaitNextMillisecond(context);
     const trials = isFirst ? Math.min(FIRST_TRIALS, TRIAL_CHARACTERS / text.length) : 1;
-    let varies = false;
+    let varies = first !== undefined && hasChanged(context, first);
     for (let trial = 0; trial < trials && !varies; trial++)
       varies = contentOf(valueAt(read(trial), path)) !== content;
-    if (isFirst || (varies && seen.has(field))) seen.set(field, varies ? GENERATED : content);
+    if (varies && (isFirst || first !== undefined)) seen.set(field, GENERATED);
+    else if (isFirst) seen.set(field, { text, id, path, content, confirmedAtMs: 0 });
     return varies;
   };
   return added.filter(isGenerated).map(({ path }) => path);
+}
+
+/** Whether the first record now gets another value, as from a clock that counts seconds or days. */
+function hasChanged({ codec, wallClockMs }: Context, first: FirstValue): boolean {
+  const nowMs = wallClockMs();
+  if (nowMs === first.confirmedAtMs) return false;
+  first.confirmedAtMs = nowMs;
+  const record = attempt(() => codec.decode(first.text, first.id));
+  return record !== undefined && contentOf(valueAt(record, first.path)) !== first.content;
+}
+
+function awaitNextMillisecond({ wallClockMs }: Context): void {
+  const startMs = wallClockMs();
+  let reads = 0;
+  while (wallClockMs() === startMs && reads < MAX_CLOCK_READS) reads++;
 }

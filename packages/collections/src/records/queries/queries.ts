@@ -28,6 +28,7 @@ import {
   pageReader,
   readPart,
 } from "./page-reads.js";
+import { settleRows } from "./provisional-rows.js";
 import { checkBounds } from "./query-bounds.js";
 import { countInStore, withinCollection } from "./query-counts.js";
 import { deleteMatches } from "./query-deletes.js";
@@ -113,13 +114,16 @@ export function queryMethods(
 async function count(querying: Querying, query: AnyQuery | undefined): Promise<number> {
   const { context, scope, target } = querying;
   let plan = planQuery(target, query, "count()");
+  // A filter may need generated values, which the caller's transaction can store only between reads.
+  if (scope.isShared && plan.filter !== undefined)
+    return scope.inOrder((inner) => countYielded({ ...querying, scope: inner }, query));
   const work = async (tx: TextTransaction, findPending?: FindPending): Promise<Counted> => {
     const [reading, mark] = await Promise.all([
       begin(context, tx, target, plan, findPending),
       target.index && tx.get(context.layout.unverifiedKey),
     ]);
     const needsRecords = plan.mayRepeat || isSelective(plan) || mark !== undefined;
-    return needsRecords ? countRecords(reading) : countKeys(reading);
+    return needsRecords ? countRecords(querying, reading) : countKeys(reading);
   };
   const read = async (findPending?: FindPending): Promise<Counted> => {
     const mayFetch = !findPending && !scope.isShared && !plan.mayRepeat && !isSelective(plan);
@@ -136,6 +140,13 @@ async function count(querying: Querying, query: AnyQuery | undefined): Promise<n
     if (part.last === undefined) return total;
     plan = { ...plan, after: part.last, limit: plan.limit && plan.limit - part.count };
   }
+}
+
+async function countYielded(querying: Querying, query: AnyQuery | undefined): Promise<number> {
+  const { context, scope, target } = querying;
+  let total = 0;
+  for await (const _ of iterate(querying, query, pageReader(context, scope, target))) total++;
+  return total;
 }
 
 async function* iterate(
@@ -187,13 +198,14 @@ async function countKeys(reading: Reading): Promise<Counted> {
   return { count, ends: ends.map((key) => textOf(key).slice(start.length)), errors: [] };
 }
 
-async function countRecords(reading: Reading): Promise<Counted> {
+async function countRecords(querying: Querying, reading: Reading): Promise<Counted> {
   const { context, plan } = reading;
   const { limit = Number.POSITIVE_INFINITY } = plan;
   const counted: Counted = { count: 0, ends: [], errors: [] };
   for (let { after } = plan; ; await yieldToEventLoop()) {
     const size = isSelective(plan) ? LARGEST_PAGE : Math.min(LARGEST_PAGE, limit + FIRST_PAGE);
     const { rows, last } = await readPart(reading, after, size, READ_BYTES);
+    if (plan.filter !== undefined) await settleRows(querying, plan, rows);
     for (const row of rows) {
       counted.ends[Math.min(counted.ends.length, 1)] = row.position;
       if (isSelective(plan) && select(context, plan, row, counted.errors) === SKIPPED) continue;

@@ -21,7 +21,7 @@ import {
   type QueryPlan,
   type QueryTarget,
 } from "../plans/query-plan.js";
-import { decodeForFilter, decodeSettled } from "../writes/generated-values.js";
+import { decodeSettled } from "../writes/generated-values.js";
 import { lacksDefault } from "../writes/unstored-defaults.js";
 
 export interface Row {
@@ -38,9 +38,9 @@ export interface Row {
 
 export function decodeRow(context: Context, row: Omit<Row, "position">): unknown {
   const { text, id, data, isReturned, record } = row;
-  if (!isReturned) return decodeForFilter(context, text, id, data);
   row.record = undefined;
-  return record ?? decodeSettled(context, text, id);
+  if (record !== undefined) return record;
+  return isReturned ? decodeSettled(context, text, id) : context.codec.decode(text, id, data);
 }
 
 /** Some rows of a query. If more may follow, the query continues after the position `last`. */

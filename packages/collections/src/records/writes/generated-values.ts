@@ -137,28 +137,6 @@ export function decodeSettled(context: Context, text: string, id: string): unkno
   throw notStored(context, text, id, name);
 }
 
-/**
- * Decodes a record that only a filter sees, and that is therefore not stored first. The filter
- * fails if it reads a generated default.
- */
-export function decodeForFilter(
-  context: Context,
-  text: string,
-  id: string,
-  data?: unknown,
-): unknown {
-  if (context.codec.lacksMigrations(text)) return context.codec.decode(text, id, data);
-  const { record, generated } = decodeWithDefaults(context, text, id, data);
-  for (const path of generated) {
-    const get = (): never => {
-      throw notStored(context, text, id, toFieldPath(path));
-    };
-    const parent = valueAt(record, path.slice(0, -1)) as object;
-    Reflect.defineProperty(parent, path.at(-1) as string, { get });
-  }
-  return record;
-}
-
 function notStored(context: Context, text: string, id: string, field: string): CollectionError {
   const advice = context.codec.lacksMigrations(text)
     ? "call build() in a program that may write, or replace the record"
