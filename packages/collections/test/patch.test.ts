@@ -149,3 +149,22 @@ test("a patch that repairs a record fails if the migration would overwrite it", 
   expect(await bare.get(2)).toEqual({ id: 2 });
   expect(await users.patch(2, { name: "Bob" })).toEqual({ id: 2, name: "Bob", size: 3 });
 });
+
+test("REMOVE within a value is refused before a schema can coerce it", async () => {
+  const { db } = await open();
+  const Flags = z.object({ admin: z.coerce.boolean().optional() });
+  const schema = Flags.extend({ id: z.number(), inner: Flags.optional() });
+  const [users, values] = [
+    await openCollection(db, "u", { key: "id", schema }),
+    db.view({ values: Flags }),
+  ];
+  await Promise.all([users.put({ id: 1, admin: false }), values.put("k", { admin: false })]);
+  const wrong = { admin: REMOVE } as never;
+  await expect(users.update(1, () => ({ id: 1, admin: REMOVE }))).rejects.toThrow("REMOVE");
+  await expect(users.patch(1, { inner: wrong })).rejects.toThrow("REMOVE");
+  await expect(values.update("k", () => wrong)).rejects.toThrow("REMOVE");
+  expect([await users.get(1), await values.get("k")]).toEqual([
+    { id: 1, admin: false },
+    { admin: false },
+  ]);
+});

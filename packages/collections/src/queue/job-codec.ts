@@ -1,5 +1,6 @@
 /** Turns jobs into JSON and back. The schema's output is stored, so defaults are set once. */
 import {
+  attempt,
   conform,
   formatPath,
   type JsonPath,
@@ -7,6 +8,7 @@ import {
   type StandardSchema,
 } from "@titan/kv-common";
 import { CollectionError } from "../model/errors.js";
+import { addedValues, valueAt } from "../records/codec/added-values.js";
 import { toJsonData } from "../records/codec/json-data.js";
 
 type Json = { readonly text: string };
@@ -43,6 +45,26 @@ export class JobCodec {
       const message = `the job cannot be read: ${String(cause)}`;
       throw new CollectionError("COLLECTION_DECODE_FAILED", message, { cause });
     }
+  }
+
+  /**
+   * Adds the defaults that a job of an older schema lacks, and keeps its other fields.
+   * @returns `undefined` if it lacks none, or cannot be read
+   */
+  withDefaults(value: Uint8Array): Uint8Array | undefined {
+    const schemaEncoder = this.#encoder;
+    if (schemaEncoder === undefined) return undefined;
+    return attempt(() => {
+      const data: unknown = JSON.parse(decoder.decode(value));
+      const job = this.decode(value);
+      if (addedValues(data, job).length === 0) return undefined;
+      const added = addedValues(data, JSON.parse(schemaEncoder.encode(job).json.text));
+      for (const { path, value: part } of added)
+        Reflect.set(valueAt(data, path.slice(0, -1)) as object, path.at(-1) as string, part);
+      const completed = encoder.encode(JSON.stringify(data));
+      this.decode(completed);
+      return added.length === 0 ? undefined : completed;
+    });
   }
 }
 

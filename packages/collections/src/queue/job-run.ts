@@ -44,7 +44,7 @@ export class JobRun implements IsolatedRun {
   readonly isolationMs: number;
   readonly #context: QueueContext;
   readonly #owner: RunOwner;
-  readonly #value: Uint8Array;
+  #value: Uint8Array;
   readonly #attempt: number;
   readonly #plan: AttemptPlan;
   /** The job's status before this attempt. `reserve` keeps it in the key of an interrupted job. */
@@ -134,11 +134,15 @@ export class JobRun implements IsolatedRun {
    * and the job is left for a later attempt.
    */
   async run(): Promise<void> {
-    const { backoffMs, leaseMs } = this.#context;
+    const { backoffMs, codec, leaseMs } = this.#context;
     if (this.#plan.refusal !== undefined) return this.#reject(this.#plan.refusal);
     if (!(await this.#lease())) return;
+    // A renewal stores the defaults, so that a generated one is the same in every attempt.
+    const completed = codec.withDefaults(this.#value);
+    this.#value = completed ?? this.#value;
     // If an outage delayed the claim, little or none of the lease is left, so renew it first.
-    if (this.#leaseAgeMs() > leaseMs / 2 && !(await this.#lease())) return;
+    const mustRenew = completed !== undefined || this.#leaseAgeMs() > leaseMs / 2;
+    if (mustRenew && !(await this.#lease())) return;
 
     this.#isHandling = true;
     const [renewals, outcome] = await Promise.allSettled([this.#keepLease(), this.#handle()]);

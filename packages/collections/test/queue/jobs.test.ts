@@ -210,3 +210,14 @@ test("a queue's argument errors name the invalid argument", async () => {
   expect(() => queue.in(db as never)).toThrow("in() requires");
   expect(await queue.count()).toBe(0);
 });
+
+test("a job of an older schema gets one generated default in all attempts, and keeps its other fields", async () => {
+  const { db } = await manualStore();
+  await (await openQueue(db, "q")).add({ to: "ada", note: "unknown to the worker" });
+  const schema = z.object({ to: z.string(), token: z.string().default(() => crypto.randomUUID()) });
+  const { jobs } = await drain(await openQueue(db, "q", { schema, backoffMs: [0, 0] }), fail("no"));
+  const [first] = jobs();
+  expect(jobs()).toEqual([first, first, first]);
+  const [letter] = await all((await openQueue(db, "q")).deadLetters());
+  expect(letter!.job).toEqual({ ...first, note: "unknown to the worker" });
+});

@@ -14,7 +14,7 @@ import { featuresOf, unwrapped } from "./libraries/structure.js";
 import { mapFields, outputOf } from "./schema-fields.js";
 import { SchemaInputs } from "./schema-inputs.js";
 import { conform, type StandardSchema } from "./standard-schema.js";
-import { isPlainData, isSameJson } from "./value-parts.js";
+import { hasSymbol, isPlainData, isSameJson } from "./value-parts.js";
 import { checkUnambiguous, readsBack, storedForm } from "./zod-codecs.js";
 
 /** How the caller writes JSON. The first two methods throw for a value that JSON would damage. */
@@ -60,6 +60,14 @@ export class SchemaEncoder<Json extends { readonly text: string }> {
   /** Whether some field has an output that its schema would refuse, or replace by a fallback. */
   holdsOutput(value: unknown): boolean {
     return this.#inputs.holdsOutput(value);
+  }
+
+  /** Refuses a symbol in the result of an update, which a coercing schema would turn into data. */
+  refuseSymbols(value: unknown): void {
+    if (!hasSymbol(value)) return;
+    throw new TypeError(
+      "REMOVE and other symbols cannot be part of a value; to remove a field, leave it out",
+    );
   }
 
   /**

@@ -98,6 +98,7 @@ export function encodingWithSchema(schema: StandardSchema): Encoding {
   return {
     encode: (value) => Buffer.from(encode(value).json.text, "utf8"),
     checkUpdate(value, bytes) {
+      encoder.refuseSymbols(value);
       if (featuresOf(schema).hasCodec && !isSame(reverse(schema, value), decodeJson(bytes)))
         encoder.checkCodecs(value, true);
     },

@@ -30,6 +30,17 @@ export function isPlainData(value: unknown, depth: number = 0): boolean {
   return Object.values(value).every((part) => isPlainData(part, depth + 1));
 }
 
+export function hasSymbol(value: unknown): boolean {
+  const found = new Set([value]);
+  for (const one of found) {
+    for (const part of hasParts(one) ? Object.values(one) : []) {
+      if (typeof part === "symbol") return true;
+      if (typeof part === "object") found.add(part);
+    }
+  }
+  return false;
+}
+
 /** Replaces the items or fields of `value` in a copy. If none changes, it returns `value` itself. */
 export function mapParts(value: Parts, map: (part: unknown, name: string) => unknown): unknown {
   const parts = Object.entries(value).map(([name, part]) => [name, map(part, name)] as const);
