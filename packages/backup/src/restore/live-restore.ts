@@ -90,7 +90,7 @@ export async function restoreLive(
   const warnings = [...accessWarnings(job, status), ...sourceWarnings(source, chosen)];
   if (keyspaces.some(({ name }) => PROGRESS_KEYSPACE.test(name))) warnings.push(UNFINISHED);
   const [planned, growths] = [noCounts(), new Map<string, Growth>()];
-  const { spaceCheck, minToken } = options;
+  const { spaceCheck } = options;
   const limits = { ...cluster, quotas: [], spaceCheck };
   warnings.push(...(await checkLimits(plan(job, planned, growths), 0, limits)));
   if (!options.force) checkDeletes(growths, planned);
@@ -106,9 +106,8 @@ export async function restoreLive(
   const open = () =>
     pipeline.openWriter(needed.targets.map(({ name, saved }) => ({ ...saved, name })));
   return pipeline.run(outcomeOf(planned), open, async (writer) => {
-    // In the cluster that the backup came from, revisions are already higher than the backup's.
-    if (source.manifest.clusterId !== status.cluster?.clusterId || minToken !== undefined)
-      await pipeline.raiseRevisions();
+    // Even the cluster that the backup came from may have been rolled back to lower revisions.
+    await pipeline.raiseRevisions();
     // Marks collections for an index rebuild. Replacing whole collections needs no marks: it leaves
     // no stale entries, and would delete the marks again.
     if (!replaces || selectsPart(chosen.prefix)) await collections.mark();
