@@ -27,16 +27,10 @@ test("keyspace alter changes only the given settings, and the values none and ma
   expect((await run("keyspaces")).stdout).toMatch(/carts +do not expire +quorum, R=3, W=majority,/);
 });
 
-test("keyspace alter warns that a new default TTL also expires records and jobs", async () => {
+test("keyspace alter sets a default TTL without a warning", async () => {
   const { run } = await start();
   await run("keyspace create shop");
-  expect((await run("keyspace alter shop --default-ttl 2s")).stderr).toContain("records and jobs");
-  expect((await run("keyspace alter shop --default-ttl none")).stderr).toBe("");
-});
-
-test("keyspace alter does not warn for a quorum keyspace, which has no records or jobs", async () => {
-  const { run } = await start();
-  expect(await run("keyspace alter carts --default-ttl 2s")).toMatchObject({ code: 0, stderr: "" });
+  expect(await run("keyspace alter shop --default-ttl 2s")).toMatchObject({ code: 0, stderr: "" });
 });
 
 test.each([

@@ -3,7 +3,7 @@ import { openQueue } from "@titan/collections/queue";
 import { expect, test } from "vitest";
 import { startNode } from "./every-command.js";
 
-test("a reader opens a queue without a denial, and a default TTL is still refused", {
+test("a reader opens a queue without a denial, also in a keyspace with a default TTL", {
   timeout: 120_000,
 }, async () => {
   const { client, endpoints, logs } = await startNode();
@@ -27,7 +27,8 @@ test("a reader opens a queue without a denial, and a default TTL is still refuse
   for (const mode of ["on", "permissive", "off"] as const) {
     await client.access.setMode(mode);
     if (mode !== "off") await openQueue(reader.keyspace("jobs"), "q");
-    await expect(openQueue(writer.keyspace("jobs"), "q")).rejects.toThrow("default TTL");
+    await (await openQueue(writer.keyspace("jobs"), "q")).add(mode);
   }
+  for await (const { ttlMs } of client.keyspace("jobs").entries()) expect(ttlMs).toBeUndefined();
   expect(logs.json.filter((line) => /"audit":"(denied|would-deny)"/.test(line))).toEqual([]);
 });

@@ -1,5 +1,10 @@
 /** Assembles the methods of an open collection. */
-import { CALL_OPTIONS, type CallOptions, type Transaction } from "@titan/kv-common";
+import {
+  CALL_OPTIONS,
+  type CallOptions,
+  SKIP_DEFAULT_TTL,
+  type Transaction,
+} from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
 import { lacksMissingEntries } from "./format/definition.js";
 import { indexFields, type StoredIndex } from "./format/layout.js";
@@ -56,7 +61,8 @@ export function createCollection(context: Context): Collection<unknown> {
       if (typeof tx?.view !== "function" || !("attempt" in tx)) {
         throw new TypeError("in() requires the argument of a transaction's callback");
       }
-      const view = (tx as Transaction<unknown>).view({ values: "string" });
+      const asText = { values: "string", [SKIP_DEFAULT_TTL]: true } as const;
+      const view = (tx as Transaction<unknown>).view(asText);
       const scope = transactionScope(context, tx, view, isDeleting);
       return records(scope, new RecordWriter(context, scope));
     },

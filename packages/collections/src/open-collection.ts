@@ -2,6 +2,7 @@ import {
   classifyError,
   isStandardSchema,
   type KeyValueStore,
+  SKIP_DEFAULT_TTL,
   type StandardSchema,
   storedKindsAt,
 } from "@titan/kv-common";
@@ -137,7 +138,8 @@ export async function openCollection(
     signal,
   } = options;
   const migrations = parseMigrations(given);
-  const store = (db as KeyValueStore<unknown>).view({ values: "string", keys: "string" });
+  const asText = { values: "string", keys: "string", [SKIP_DEFAULT_TTL]: true } as const;
+  const store = (db as KeyValueStore<unknown>).view(asText);
   const layout = new Layout(name, key);
   const paths = pathsAlong(indexes.flatMap(fieldsReadBy));
   const definitions = new DefinitionParser(layout, migrations);
@@ -163,7 +165,7 @@ export async function openCollection(
     seenDefaults: seenDefaults.of(db, name, schema),
     check: { id: "", unchanged: [] },
     wallClockMs: () => Date.now(),
-    defaultTtl: new DefaultTtlCheck(store, name, () => performance.now()),
+    defaultTtl: new DefaultTtlCheck(store, name, `the collection ${name}`),
     keyLimit: new KeyLimit(store),
   };
   const call = { timeoutMs, signal };

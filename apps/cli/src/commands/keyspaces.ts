@@ -100,17 +100,6 @@ async function alter(
   }
   const defaultTtlMs = defaultTtl === "none" ? null : defaultTtl;
   await client.alter.keyspace(keyspace, { defaultTtlMs, r, w }, { ...call, force });
-  if (typeof defaultTtlMs === "number") {
-    // The change has been made, so a failed listing must not fail the command.
-    const keyspaces = await client.admin.listKeyspaces(call).catch(() => []);
-    const isQuorum = keyspaces.some((one) => one.name === keyspace && one.quorum !== undefined);
-    if (!isQuorum) {
-      await print.warn(
-        "if this keyspace has collections or queues, the records and jobs that are written in the next " +
-          "ten seconds will expire, and later writes will fail; --default-ttl none removes the default",
-      );
-    }
-  }
   await print.done(`Altered keyspace '${keyspace}'`, { keyspace, altered: true });
 }
 

@@ -5,6 +5,7 @@ import { hashTagOfRange } from "@titan/ring";
 import { DEFAULT_KEYSPACE } from "../model/kv/keyspace.js";
 import { KvError, shownName, starting } from "../model/kv/kv-error.js";
 import type { ClusterMap, MapKeyspace } from "../model/map/cluster-map.js";
+import { requiredLevel } from "../model/map/feature-level.js";
 import { layoutOf, type ShardLayout } from "../model/map/shard-layout.js";
 import type { ClusterView } from "./shard-routes.js";
 
@@ -31,6 +32,8 @@ export class ShardTable {
   #map: ClusterMap | undefined;
   #layout: ShardLayout | undefined;
   #keyspaces: ReadonlyMap<string, MapKeyspace> = new Map();
+  /** The same, without those of an unfinished restore. */
+  #served: ReadonlyMap<string, MapKeyspace> = new Map();
 
   constructor(view: Pick<ClusterView, "map" | "isKeyspacePending">) {
     this.#view = view;
@@ -38,6 +41,10 @@ export class ShardTable {
 
   get clusterId(): string {
     return this.#view.map.clusterId;
+  }
+
+  get requiredLevel(): number {
+    return requiredLevel(this.#view.map);
   }
 
   get count(): number {
@@ -63,9 +70,23 @@ export class ShardTable {
 
   /**
    * @param name empty for the default one
-   * @throws KvError `KEYSPACE_UNKNOWN`; `NOT_SERVING` if the node is about to create it
+   * @throws KvError `CLUSTER_STATE` during its restore, and as {@link ShardTable.anyKeyspace}
    */
   keyspace(name: string): MapKeyspace {
+    this.#renew();
+    const wanted = name === "" ? DEFAULT_KEYSPACE : name;
+    const found = this.#served.get(wanted);
+    if (found !== undefined) return found;
+    const progress = this.#view.map.keyspaces.find(({ fills }) => fills?.includes(wanted));
+    if (progress !== undefined) throw unfinishedRestore(wanted, progress.name);
+    return this.anyKeyspace(name);
+  }
+
+  /**
+   * Also finds a keyspace that is being restored.
+   * @throws KvError `KEYSPACE_UNKNOWN`; `NOT_SERVING` if the node is about to create it
+   */
+  anyKeyspace(name: string): MapKeyspace {
     this.#renew();
     const found = this.#keyspaces.get(name === "" ? DEFAULT_KEYSPACE : name);
     if (found !== undefined) return found;
@@ -83,6 +104,16 @@ export class ShardTable {
     if (map === this.#map) return;
     this.#layout = layoutOf(map);
     this.#keyspaces = new Map(map.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
+    const restored = new Set(map.keyspaces.flatMap(({ fills = [] }) => fills));
+    this.#served = new Map([...this.#keyspaces].filter(([name]) => !restored.has(name)));
     this.#map = map;
   }
+}
+
+function unfinishedRestore(keyspace: string, progress: string): KvError {
+  const message =
+    `keyspace "${keyspace}" refuses calls until its restore has finished: if titan restore has stopped, ` +
+    `repeat it with --resume, or abandon it with titan keyspace drop ${progress}, which leaves a part of the keys`;
+  const metadata = { keyspace, restore: "unfinished" };
+  return new KvError({ code: "CLUSTER_STATE", message, metadata });
 }

@@ -143,6 +143,7 @@ export const CASES: {
   ],
   createKeyspace: [
     { request: { keyspace: { name: "app" } }, allowed: [...ADMINS, "owner"] },
+    { request: { keyspace: { name: "app" }, restore: { nextId: 1 } }, allowed: ADMINS },
     { request: { keyspace: { name: "default" } }, allowed: ADMINS },
   ],
   dropKeyspace: [

@@ -286,11 +286,23 @@ test("a restore notices that its keyspace was dropped and created again", async 
   await recreate("redone");
   await expect(restore(client, path, { onProgress: interrupt })).rejects.toThrow("interrupted");
   await recreate("redone");
-  await client.view({ keyspace: "redone" }).put("new", "v");
-  await expect(restore(client, path, { resume: true })).rejects.toThrow("drop it, then resume");
-  await recreate("redone");
+  await expect(client.view({ keyspace: "redone" }).put("new", "v")).rejects.toThrow("--resume");
   await restore(client, path, { resume: true });
   expect(Object.keys(await contents("redone"))).toHaveLength(17);
+
+  // During a restore of a prefix, the keyspace accepts writes.
+  const part = { prefix: "1", resume: true };
+  await recreate("redone");
+  const onBatch = midway(() => Promise.reject(new Error("interrupted")));
+  await expect(restore(client, path, { ...part, onProgress: onBatch })).rejects.toThrow(
+    "interrupted",
+  );
+  await recreate("redone");
+  await client.view({ keyspace: "redone" }).put("1-new", "v");
+  await expect(restore(client, path, part)).rejects.toThrow("drop it, then resume");
+  await recreate("redone");
+  await restore(client, path, part);
+  expect(Object.keys(await contents("redone"))).toHaveLength(8);
 
   const { run } = await damaged("renewed");
   const onProgress = midway(() => recreate("renewed"));
@@ -349,7 +361,7 @@ test("a later restore takes over from a stalled one, also on shards that split m
 });
 
 test.each(KINDS)(
-  "%s: a restore into an empty keyspace is superseded by a later restore",
+  "%s: a restore into an empty range is superseded by a later restore",
   async (kind, settings) => {
     const keyspace = `yields-${kind}`;
     await client.admin.createKeyspace(keyspace, settings);
@@ -358,22 +370,26 @@ test.each(KINDS)(
       join(directory, keyspace),
       [keyspace],
     ];
-    await view.put("0", "later");
+    await view.put("k0", "later");
     await backup(client, `${path}-later`, { keyspaces });
     // Each key is a batch, and four are sent at once.
-    for (let at = 0; at < 6; at += 1) await view.put(`${at}`, "v".repeat(300_000));
+    for (let at = 0; at < 6; at += 1) await view.put(`k${at}`, "v".repeat(300_000));
     await backup(client, path, { keyspaces });
     await client.admin.dropKeyspace(keyspace);
     const onProgress = midway(() =>
       restore(client, `${path}-later`, { keyspaces, existing: "replace" }),
     );
-    await expect(restore(client, path, { onProgress })).rejects.toThrow("has taken over");
-    const error = await restore(client, path, { resume: true }).catch((cause: unknown) => cause);
+    await expect(restore(client, path, { prefix: "k", onProgress })).rejects.toThrow(
+      "has taken over",
+    );
+    const error = await restore(client, path, { prefix: "k", resume: true }).catch(
+      (cause: unknown) => cause,
+    );
     expect(error).toMatchObject({ code: "BACKUP_MISMATCH", reason: "RESTORE_SUPERSEDED" });
     const refusal = String(error);
     expect(refusal).toContain("cannot be resumed");
     await client.admin.dropKeyspace(/titan-restore-\w+/.exec(refusal)![0]);
-    expect(await contents(keyspace)).toEqual({ 0: "later" });
+    expect(await contents(keyspace)).toEqual({ k0: "later" });
   },
 );
 

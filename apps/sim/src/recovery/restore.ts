@@ -17,7 +17,7 @@ import type { Contents } from "./write-log.js";
 type Existing = "replace" | undefined;
 
 const RIVAL_WITHIN_MS = 60_000;
-const SUPERSEDED = /has taken over|^BACKUP_NOT_EMPTY/;
+const SUPERSEDED = /has taken over|^BACKUP_NOT_EMPTY|no keyspace "titan-restore-/;
 
 export async function restoreMoments(backup: Backup): Promise<void> {
   const { cluster } = backup;
@@ -29,6 +29,7 @@ export async function restoreMoments(backup: Backup): Promise<void> {
     let at: number | undefined;
     let contents: Contents = new Map();
     const main = async (operator: SimClient, resume: boolean): Promise<void> => {
+      if (existing === "replace") await abandonRestore(operator);
       at ??= await chooseMoment(backup, operator);
       contents = await restoreMoment(backup, operator, { at, existing, resume });
     };
@@ -70,6 +71,7 @@ async function overlap(
     await restoreMoment(backup, rival, options, isOthers).catch(async (error: unknown) => {
       checkError(rival, error, SUPERSEDED);
       site.count("checked: superseded restores");
+      await abandonRestore(rival);
       if (!isOthers(await readAll(rival)))
         rival.fail("one restore", "it has failed, but changed keys");
     });
@@ -79,6 +81,14 @@ async function overlap(
   rival.process.thaw();
   if (!(await site.until(() => !rival.isBusy, RIVAL_WITHIN_MS)))
     rival.fail("deadlines", "it does not end");
+}
+
+/** The keyspaces of an unfinished restore refuse calls, including those of a live restore. */
+function abandonRestore(client: SimClient): Promise<void> {
+  return client.retryUntilOk("abandon a restore", async (sdk) => {
+    const unfinished = (await sdk.status()).cluster?.unfinishedRestore;
+    if (unfinished !== undefined) await sdk.admin.dropKeyspace(unfinished.progressKeyspace);
+  });
 }
 
 function readAll(client: SimClient): Promise<Contents> {

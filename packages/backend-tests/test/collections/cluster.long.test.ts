@@ -8,7 +8,7 @@ import { TitanClient } from "@titan/client";
 import { backup, restore } from "@titan/client/backup";
 import { openCollection } from "@titan/collections";
 import { TestCluster } from "@titan/node/testing";
-import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { beforeAll, expect, onTestFinished, test } from "vitest";
 import type * as AddressBook from "../../../../examples/address-book.js";
 
 const ROOT = join(import.meta.dirname, "../../../..");
@@ -26,10 +26,7 @@ beforeAll(async () => {
   return () => client.close().then(() => cluster.shutdown());
 });
 
-test.each([
-  ["quorum", { quorum: {} }, "quorum keyspaces"],
-  ["expiring", { defaultTtlMs: 600_000 }, "default TTL"],
-])(
+test.each([["quorum", { quorum: {} }, "quorum keyspaces"]])(
   "a collection refuses to use a %s keyspace, and writes nothing to it",
   async (keyspace, options, text) => {
     await client.admin.createKeyspace(keyspace, options);
@@ -40,31 +37,6 @@ test.each([
     expect((await db.keys().next()).done).toBe(true);
   },
 );
-
-test("a default TTL that is set later stops the writes of an open collection", async () => {
-  await client.admin.createKeyspace("altered");
-  const users = await openCollection(client.view({ keyspace: "altered" }), "users", { key: "id" });
-  await client.alter.keyspace("altered", { defaultTtlMs: 600_000 });
-  const now = performance.now.bind(performance);
-  const clock = vi.spyOn(performance, "now").mockImplementation(() => now() + 10_000);
-  const refused = users.put({ id: 1 });
-  await expect(refused).rejects.toMatchObject(unsupported("default TTL"));
-  await client.alter.keyspace("altered", { defaultTtlMs: null });
-  await users.put({ id: 1 });
-  clock.mockRestore();
-  expect(await users.verify()).toMatchObject({ records: 1, problems: [] });
-});
-
-test("setting a default TTL immediately blocks index changes, but not reads", async () => {
-  await client.admin.createKeyspace("indexed");
-  const db = client.view({ keyspace: "indexed" });
-  const options = { key: "id", indexes: { id: { fields: ["id"] } } } as const;
-  const users = await openCollection(db, "users", options);
-  await client.alter.keyspace("indexed", { defaultTtlMs: 600_000 });
-  await expect(users.dropIndex("id")).rejects.toMatchObject(unsupported("default TTL"));
-  expect(await (await openCollection(db, "users", options)).by.id.count()).toBe(0);
-  expect(await users.verify()).toMatchObject({ problems: [] });
-});
 
 test("reads within a transaction of another keyspace are refused", async () => {
   await client.admin.createKeyspace("tenant");

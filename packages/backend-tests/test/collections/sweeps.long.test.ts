@@ -58,9 +58,9 @@ test.each(["{a}changed", "changed"])(
   async (name) => {
     const live = await load(name, 3);
     const items = await openCollection(job, name, { ...INDEXED, build: false });
-    // The probe for a default TTL comes between the listing and the step.
+    // The first commit is that of the step, which follows the listing.
     beforeCall = async (method) => {
-      if (method !== "txn") return;
+      if (method !== "commit") return;
       beforeCall = undefined;
       await live.put({ id: 0, n: 9 });
       await live.delete(1);

@@ -2,7 +2,7 @@
 import { TitanClient } from "@titan/client";
 import { openQueue } from "@titan/collections/queue";
 import { TestCluster } from "@titan/node/testing";
-import { beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import {
   all,
   type Db,
@@ -141,10 +141,7 @@ describe("on a node", () => {
     message: expect.stringContaining(text),
   });
 
-  test.each([
-    ["quorum", { quorum: {} }, "quorum keyspaces"],
-    ["expiring", { defaultTtlMs: 600_000 }, "default TTL"],
-  ])(
+  test.each([["quorum", { quorum: {} }, "quorum keyspaces"]])(
     "a queue refuses to use the %s keyspace, and writes nothing to it",
     async (keyspace, options, text) => {
       const db = await create(keyspace, options);
@@ -152,21 +149,6 @@ describe("on a node", () => {
       expect(await all(db.keys())).toEqual([]);
     },
   );
-
-  test("a default TTL that is set later stops producers and workers", async () => {
-    const db = await create("altered");
-    const queue = await openQueue(db, "q");
-    await queue.add(1);
-    await client.alter.keyspace("altered", { defaultTtlMs: 600_000 });
-    const now = performance.now.bind(performance);
-    const clock = vi.spyOn(performance, "now").mockImplementation(() => now() + 10_000);
-    onTestFinished(() => clock.mockRestore());
-    const refusal = unsupported("default TTL");
-    await expect(queue.add(2)).rejects.toMatchObject(refusal);
-    await expect(db.transaction((tx) => queue.in(tx).add(3))).rejects.toMatchObject(refusal);
-    await expect(queue.work(() => {})).rejects.toMatchObject(refusal);
-    expect((await all(db.entries())).map(({ ttlMs }) => ttlMs)).toEqual([undefined, undefined]);
-  });
 
   test.each(["maxKeys", "maxBytes"])("workers empty a queue that exceeds %s", async (limit) => {
     const keyspace = limit.toLowerCase();

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { GetStatusResponse, Keyspace } from "@titan/proto";
 import { type ClusterCalls, hasReason } from "../model/cluster-calls.js";
-import type { QuorumLevel } from "../model/connection.js";
+import { isClientError, type QuorumLevel } from "../model/connection.js";
 import { BackupError, mismatch, superseded } from "../model/errors.js";
 import { type BackupKeyspace, checksumOf } from "../model/manifest.js";
 import { PROGRESS_KEYSPACE } from "../model/options.js";
@@ -40,6 +40,9 @@ export const NO_PROGRESS: Readonly<Checkpoint> = { position: 0, keys: 0, bytes: 
 const DEFAULT_KEYSPACE = "default";
 const CHECKPOINT_KEY = "checkpoint";
 const MAX_KEYSPACES = 1024;
+/** An attempt to begin fails if somebody creates a keyspace at the same time. */
+const MAX_BEGIN_ATTEMPTS = 8;
+const WITH_KEYSPACES = { keyspace: "", entries: [], withKeyspaces: true };
 const NOT_EMPTY_ADVICE =
   ": put back the missing keys with --only-missing, restore beside them with " +
   "--into KEYSPACE, overwrite and delete them with --replace, or restore into a new cluster";
@@ -123,7 +126,12 @@ export class RestoreTarget {
     for (const { name, quorum } of renewed) {
       const advice =
         ", and was dropped and created again since the restore began: drop it, then resume";
-      await checkEmpty(this.#calls, name, this.#plan.prefix, quorum && level, advice);
+      // A keyspace that still refuses calls has not been written by any application.
+      await checkEmpty(this.#calls, name, this.#plan.prefix, quorum && level, advice).catch(
+        (error: unknown) => {
+          if (restoreStateOf(error) !== "unfinished") throw error;
+        },
+      );
     }
     return isIntact && renewed.length === 0
       ? checkpoint
@@ -138,13 +146,34 @@ export class RestoreTarget {
   }
 
   async createKeyspaces(): Promise<void> {
-    const own = { name: this.#name, defaultTtlMs: 0, quorum: undefined };
     const { keyspaces } = await this.#calls.read("listKeyspaces", {});
-    const isResumed = keyspaces.some(({ name }) => name === own.name);
+    const isResumed = keyspaces.some(({ name }) => name === this.#name);
     if (!isResumed && this.#plan.prefix.length === 0) await this.#restoreDefaultTtl(keyspaces);
-    for (const keyspace of [own, ...this.#plan.keyspaces]) {
+    if (!isResumed) await this.#begin();
+    for (const keyspace of this.#plan.keyspaces) {
       if (keyspaces.some(({ name }) => name === keyspace.name)) continue;
       await createKeyspace(this.#calls, keyspace);
+    }
+  }
+
+  /**
+   * Creates the progress keyspace. From feature level 12 on, the same step makes whole keyspaces
+   * refuse other calls until that keyspace is dropped.
+   */
+  async #begin(): Promise<void> {
+    const keyspace = { name: this.#name, defaultTtlMs: 0, quorum: undefined };
+    const keyspaces = this.#plan.keyspaces.map(({ name }) => name);
+    if (this.#plan.prefix.length > 0 || keyspaces.length === 0)
+      return createKeyspace(this.#calls, keyspace);
+    for (let attempt = 1; ; attempt += 1) {
+      const nextId = (await this.#calls.read("restoreEntries", WITH_KEYSPACES)).current?.nextId;
+      if (nextId === undefined) return createKeyspace(this.#calls, keyspace);
+      try {
+        await this.#calls.write("createKeyspace", { keyspace, restore: { keyspaces, nextId } });
+        return;
+      } catch (error) {
+        if (restoreStateOf(error) !== "outdated" || attempt === MAX_BEGIN_ATTEMPTS) throw error;
+      }
     }
   }
 
@@ -195,8 +224,7 @@ export async function currentKeyspaces(
   calls: ClusterCalls,
   keyspaces: Named,
 ): Promise<BackupKeyspace[]> {
-  const request = { keyspace: "", entries: [], withKeyspaces: true };
-  const { current } = await calls.read("restoreEntries", request);
+  const { current } = await calls.read("restoreEntries", WITH_KEYSPACES);
   const names = new Set(keyspaces.map(({ name }) => name));
   return current?.keyspaces.filter(({ name }) => names.has(name)) ?? [];
 }
@@ -291,6 +319,10 @@ export function checkCreatable(
   throw mismatch(
     `quorum keyspace "${name}" needs ${needed} replicas, and this cluster has ${replicas}: create it first with a lower --r and --w`,
   );
+}
+
+function restoreStateOf(error: unknown): string | undefined {
+  return isClientError(error) ? error.metadata["restore"] : undefined;
 }
 
 function unless(reason: string): (error: unknown) => void {

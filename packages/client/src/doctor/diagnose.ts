@@ -45,6 +45,7 @@ import {
   checkVersions,
 } from "./node-checks.js";
 import { checkQuorum } from "./quorum-checks.js";
+import { checkRestore } from "./restore-checks.js";
 import { checkDivergence, checkLag, checkLeaders, checkReplicas } from "./shard-checks.js";
 import { checkRoundTrips, checkStarved } from "./speed-checks.js";
 import { checkStandby } from "./standby-checks.js";
@@ -165,6 +166,7 @@ function checkCluster(
     ...checkTransactions(cluster),
     ...checkContention(contention ?? views.find((view) => view.contention)?.contention),
     ...checkBackups(cluster),
+    ...checkRestore(cluster),
     ...checkStandby(cluster),
     ...checkBalancer(cluster),
     ...checkEvenness(cluster),

@@ -89,6 +89,8 @@ export interface Transaction extends Pick<TxnMessage, "then" | "otherwise"> {
 
 export class MessageCodec<V, K extends Key> {
   readonly values: ResolvedCodec<V>;
+  /** Set in the views of collections and queues. */
+  readonly skipDefaultTtl: true | undefined;
   readonly #keys: KeysOption;
   readonly #maxMessageBytes: number;
   /** "" is the default keyspace. */
@@ -100,8 +102,10 @@ export class MessageCodec<V, K extends Key> {
     keys: KeysOption,
     maxMessageBytes: number,
     keyspace: string,
+    skipsDefaultTtl = false,
   ) {
     this.values = values;
+    this.skipDefaultTtl = skipsDefaultTtl || undefined;
     this.#keys = keys;
     this.#maxMessageBytes = maxMessageBytes;
     this.#keyspace = keyspace;
@@ -109,8 +113,9 @@ export class MessageCodec<V, K extends Key> {
     this.#conditionContext = { codec: values, hasRevisions: true, encode };
   }
 
-  withValues<T>(values: ResolvedCodec<T>): MessageCodec<T, K> {
-    return new MessageCodec(values, this.#keys, this.#maxMessageBytes, this.#keyspace);
+  withValues<T>(values: ResolvedCodec<T>, skipsDefaultTtl = false): MessageCodec<T, K> {
+    const skips = skipsDefaultTtl || this.skipDefaultTtl;
+    return new MessageCodec(values, this.#keys, this.#maxMessageBytes, this.#keyspace, skips);
   }
 
   /** @throws TypeError if the codec refuses the value, RangeError if no message could hold it */
@@ -322,6 +327,7 @@ export class MessageCodec<V, K extends Key> {
           key: keyToBytes(key),
           value: this.value(value),
           ttlMs: checkOptional(ttlMs, "ttlMs"),
+          skipDefaultTtl: this.skipDefaultTtl,
         };
         return { $case: "put", value: put } as const;
       }

@@ -205,7 +205,13 @@ function batch(state: MemoryState, request: BatchRequest): BatchResponse {
       for (const { $case, value } of part) {
         if (quorum) writeVersion(state, keyspace, value);
         else if ($case === "delete") store.remove(number, value.key);
-        else store.put(number, value.key, value.value, value.ttlMs || defaultTtlMs);
+        else
+          store.put(
+            number,
+            value.key,
+            value.value,
+            value.ttlMs || (value.skipDefaultTtl ? 0 : defaultTtlMs),
+          );
       }
       return { shard: shard.number, revision: quorum ? 0 : revision };
     }),

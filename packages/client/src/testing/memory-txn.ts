@@ -154,7 +154,7 @@ class TxnRun {
       if (existed) this.#changes.set(toLatin1(key), { key, entry: undefined });
       return { type: "delete", existed };
     }
-    const ttlMs = operation.ttlMs || this.#keyspace.defaultTtlMs;
+    const ttlMs = operation.ttlMs || (operation.skipDefaultTtl ? 0 : this.#keyspace.defaultTtlMs);
     const expiresAtMs = ttlMs > 0 ? this.#store.nowMs() + ttlMs : undefined;
     const kept = keepTtl ? this.#seen(key) : undefined;
     const entry = {

@@ -21,7 +21,7 @@ import {
 } from "./failures.js";
 import type { IsolatedRun } from "./isolation.js";
 import type { Move } from "./moves.js";
-import { defaultTtlRefusal, type QueueContext } from "./queue-context.js";
+import type { QueueContext } from "./queue-context.js";
 import { ERROR_SUFFIX, type JobStatus, occurrenceOf, toBytes, toText } from "./queue-keys.js";
 
 const RENEWALS_PER_LEASE = 3;
@@ -294,9 +294,8 @@ export class JobRun implements IsolatedRun {
    */
   async #move(destination: () => Move["to"], isFinal = isOversized): Promise<boolean> {
     let inDoubt: Move["to"] | undefined;
-    let to: Move["to"] = [];
     const isMoved = await this.#repeat(async () => {
-      to = inDoubt ?? destination();
+      const to = inDoubt ?? destination();
       try {
         const move = { from: this.#key, to, releases: this.#releases, isInDoubt: to === inDoubt };
         return await this.#context.mover.apply(move);
@@ -306,19 +305,7 @@ export class JobRun implements IsolatedRun {
       }
     }, isFinal);
     this.#releases = [];
-    if (isMoved && to.length > 0) await this.#keepFromExpiring(to);
     return isMoved;
-  }
-
-  /**
-   * If the keyspace has been given a default TTL, this removes it from the entries that a move has
-   * written, and ends the worker. The check follows the move, so that it delays none in an outage.
-   */
-  async #keepFromExpiring(written: Move["to"]): Promise<void> {
-    const { defaultTtl, store } = this.#context;
-    if ((await defaultTtl.start()) === undefined) return;
-    for (const { key } of written) await this.#repeat(() => store.persist(key), isOversized);
-    throw defaultTtlRefusal(this.#context);
   }
 
   /**

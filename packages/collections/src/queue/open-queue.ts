@@ -1,4 +1,9 @@
-import { type CallOptions, classifyError, type KeyValueStore } from "@titan/kv-common";
+import {
+  type CallOptions,
+  classifyError,
+  type KeyValueStore,
+  SKIP_DEFAULT_TTL,
+} from "@titan/kv-common";
 import type { Database } from "../index.js";
 import { CollectionError } from "../model/errors.js";
 import { DefaultTtlCheck } from "../records/context/default-ttl-check.js";
@@ -8,12 +13,7 @@ import { JobCodec } from "./job-codec.js";
 import { Mover } from "./moves.js";
 import { portsOf } from "./ports.js";
 import { createQueue } from "./queue.js";
-import {
-  checkFormat,
-  enforceNoDefaultTtl,
-  explainDenial,
-  type QueueContext,
-} from "./queue-context.js";
+import { checkFormat, explainDenial, type QueueContext } from "./queue-context.js";
 import { FORMAT_VERSION, QueueKeys } from "./queue-keys.js";
 import { checkName, toSettings } from "./queue-options.js";
 import { lacksWritePermission } from "./write-permission.js";
@@ -27,8 +27,8 @@ const EXISTING_QUEUE = Symbol.for("titan.existingQueue");
  * @param db a store, shared store or client, with any type of values
  * @param name may begin with a hash tag, as in `"{shop}mails"`. A cluster then keeps the queue on the
  *   shard of the collections with that tag, which makes their common transactions faster.
- * @throws CollectionError `COLLECTION_UNSUPPORTED` for a quorum keyspace, a keyspace with a default TTL,
- *   an unordered store, or a queue in a newer format
+ * @throws CollectionError `COLLECTION_UNSUPPORTED` for a quorum keyspace, an unordered store, a queue in
+ *   a newer format, or a keyspace with a default TTL in a cluster below feature level 12
  * @example
  * const mails = await openQueue<{ to: string }>(db, "mails");
  * await mails.add({ to: "ada@example.com" }, { delayMs: 60_000 });
@@ -44,8 +44,10 @@ export async function openQueue<T = unknown, W = T>(
   checkName(name);
   const settings = toSettings(options);
   const { schema, timeoutMs, signal } = options ?? {};
-  const store = (db as KeyValueStore<unknown>).view({ values: "bytes", keys: "bytes" });
-  const textStore = (db as KeyValueStore<unknown>).view({ values: "string", keys: "string" });
+  const asBytes = { values: "bytes", keys: "bytes", [SKIP_DEFAULT_TTL]: true } as const;
+  const asText = { values: "string", keys: "string", [SKIP_DEFAULT_TTL]: true } as const;
+  const store = (db as KeyValueStore<unknown>).view(asBytes);
+  const textStore = (db as KeyValueStore<unknown>).view(asText);
   const ports = portsOf(store);
   const keys = new QueueKeys(name, ports);
   const context: QueueContext = {
@@ -57,7 +59,7 @@ export async function openQueue<T = unknown, W = T>(
     mover: new Mover(store),
     isolation: isolationOf(ports.clock),
     clock: ports.clock,
-    defaultTtl: new DefaultTtlCheck(textStore, keys.root, () => ports.clock.monotonicMs()),
+    defaultTtl: new DefaultTtlCheck(textStore, keys.root, `the queue ${name}`),
   };
   try {
     const call = { timeoutMs, signal };
@@ -88,7 +90,7 @@ async function prepareStore(context: QueueContext, call: CallOptions): Promise<v
     // The check of the default TTL writes, so a reader would only be denied.
     if (await lacksWritePermission(store, defaultTtl.probeKey, call)) return;
   }
-  await enforceNoDefaultTtl(context, call);
+  await defaultTtl.enforce(call);
   if (stored !== undefined) return;
   const value = new TextEncoder().encode(JSON.stringify({ format: FORMAT_VERSION }));
   await store.txn({ if: [{ key, exists: false }], then: [{ type: "put", key, value }] }, call);

@@ -1,11 +1,5 @@
 /** What the parts of an open queue share, and the checks of its store. */
-import {
-  attempt,
-  type CallOptions,
-  type Expecting,
-  type Key,
-  type Transaction,
-} from "@titan/kv-common";
+import { attempt, type Expecting, type Key, type Transaction } from "@titan/kv-common";
 import { CollectionError } from "../model/errors.js";
 import type { DefaultTtlCheck } from "../records/context/default-ttl-check.js";
 import type { Isolation } from "./isolation.js";
@@ -45,23 +39,6 @@ export function checkFormat({ name, keys }: QueueContext, stored: Uint8Array | u
   }
   const message = `the key ${keys.formatKey} was not written by a queue; delete it, and open the queue again`;
   throw new CollectionError("COLLECTION_INCONSISTENT", message);
-}
-
-export function defaultTtlRefusal({ name }: QueueContext): CollectionError {
-  const message = `the queue ${name} needs a keyspace without a default TTL, since its jobs would expire`;
-  return new CollectionError("COLLECTION_UNSUPPORTED", message);
-}
-
-/** A keyspace can be given a default TTL at any time, so writers check again at intervals. */
-export async function checkDefaultTtl(context: QueueContext): Promise<void> {
-  if ((await context.defaultTtl.start()) !== undefined) throw defaultTtlRefusal(context);
-}
-
-/** Checks at once, for writes that must last until they are cancelled. */
-export async function enforceNoDefaultTtl(context: QueueContext, call: CallOptions): Promise<void> {
-  await context.defaultTtl.enforce(call).catch(() => {
-    throw defaultTtlRefusal(context);
-  });
 }
 
 export function isDenial(error: unknown): boolean {

@@ -7,6 +7,7 @@ import {
   RECORD_WRITE,
   type RecordWrite,
   type RunOptions,
+  SKIP_DEFAULT_TTL,
   type Transaction,
 } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
@@ -18,9 +19,7 @@ import { listDeadLetters, removeDeadLetter } from "./dead-letters.js";
 import { addKeyedJob, type KeyUse, type NewJob, readKeyUse, removeKeyedJob } from "./keyed-jobs.js";
 import {
   type ByteTransaction,
-  checkDefaultTtl,
   checkFormat,
-  enforceNoDefaultTtl,
   explainDenial,
   type QueueContext,
 } from "./queue-context.js";
@@ -107,7 +106,8 @@ function inTransaction(
   if (typeof given?.view !== "function" || !("attempt" in given)) {
     throw new TypeError("in() requires the argument of a transaction's callback");
   }
-  const tx = (given as Transaction<unknown>).view({ values: "bytes" });
+  const asBytes = { values: "bytes", [SKIP_DEFAULT_TTL]: true } as const;
+  const tx = (given as Transaction<unknown>).view(asBytes);
   const check = (): Promise<void> | undefined => {
     if (!checks.has(given)) checks.set(given, checkWritable(context, tx));
     return checks.get(given);
@@ -187,7 +187,6 @@ async function schedule(
   });
   const write = async (tx: ByteTransaction, use: KeyUse): Promise<void> => {
     const nextAfter = await parsed;
-    await enforceNoDefaultTtl(context, {});
     putSchedule(context, tx, use, definition, nextAfter);
   };
   // The call takes its turn on the key now, but a wrong expression is refused without waiting for it.
@@ -273,7 +272,8 @@ async function checkWritable(context: QueueContext, tx: ByteTransaction): Promis
   const { formatKey } = context.keys;
   tx[EXPECT]?.([formatKey], "unchanged");
   checkFormat(context, await tx.get(formatKey));
-  await checkDefaultTtl(context);
+  const refusal = await context.defaultTtl.start();
+  if (refusal !== undefined) throw refusal;
 }
 
 /**

@@ -3,12 +3,12 @@
  * does not wait for a free slot. A worker starts it only when it finds that its queue has schedules.
  */
 import { COLLECTION, type RunOptions } from "@titan/kv-common";
-import { unlessAborted, waitFor } from "@titan/platform";
+import { waitFor } from "@titan/platform";
 import { yieldToEventLoop } from "../records/context/context.js";
 import { loadCroner } from "./cron.js";
 import { DueKeys } from "./due-keys.js";
 import { retryPauseMs } from "./failures.js";
-import { type ByteTransaction, enforceNoDefaultTtl, type QueueContext } from "./queue-context.js";
+import type { ByteTransaction, QueueContext } from "./queue-context.js";
 import { correctPlan, fireTimer } from "./schedules.js";
 
 const TIMERS_PER_TAKE = 32;
@@ -51,7 +51,6 @@ export class Scheduler {
   /** A timer that fails delays no other. It is taken again when its hold has expired. */
   async #fire(timers: readonly Uint8Array[]): Promise<void> {
     const context = this.#context;
-    await unlessAborted(enforceNoDefaultTtl(context, {}), this.#stopping);
     await Promise.all(timers.map((key) => this.#transact((tx) => fireTimer(context, tx, key))));
     if (timers.length === TIMERS_PER_TAKE) await yieldToEventLoop();
   }
@@ -67,7 +66,6 @@ export class Scheduler {
       isAnyAhead = true;
       const key = keys.parsePlan(plan)?.key;
       if (key !== undefined && (await store.has(keys.countdownKey(key), call))) continue;
-      await unlessAborted(enforceNoDefaultTtl(context, {}), this.#stopping);
       await this.#transact((tx) => correctPlan(context, tx, plan));
     }
     return isAnyAhead;

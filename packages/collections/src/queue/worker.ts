@@ -1,6 +1,6 @@
 /** One call of `work`: it fills its free slots with due jobs until it is stopped. */
 import { classifyError, type StoredEntry } from "@titan/kv-common";
-import { onAbort, unlessAborted, waitFor } from "@titan/platform";
+import { onAbort, waitFor } from "@titan/platform";
 import { warnOnce } from "@titan/platform/portable-checks";
 import { yieldToEventLoop } from "../records/context/context.js";
 import type { JobContext, JobHandler, WorkOptions } from "./api.js";
@@ -8,7 +8,7 @@ import { DueKeys } from "./due-keys.js";
 import { describeFailure, isFatal, retryPauseMs } from "./failures.js";
 import { JobRun, type RunOwner } from "./job-run.js";
 import { readLabels, removeStaleLabels } from "./keyed-jobs.js";
-import { checkDefaultTtl, explainDenial, type QueueContext } from "./queue-context.js";
+import { explainDenial, type QueueContext } from "./queue-context.js";
 import { hasKeyMark, toText } from "./queue-keys.js";
 import { Scheduler } from "./scheduler.js";
 
@@ -91,7 +91,6 @@ export class Worker implements RunOwner {
       try {
         const entries = await dueJobs.take(concurrency - this.#runs.size);
         if (entries.length === 0) continue;
-        await unlessAborted(checkDefaultTtl(this.#context), this.stopping);
         await this.#start(entries);
         failures = 0;
       } catch (error) {

@@ -1,10 +1,12 @@
 /** ClusterService, QuorumService and AlterService: the status and administration of a cluster. */
 import type { Clock } from "@titan/platform";
 import type { GetStatusResponse, HelloRequest, HelloResponse } from "@titan/proto";
+import { beginRestore } from "../../cluster/admin/begin-restore.js";
 import type { ClusterParts } from "../../cluster/admin/cluster.js";
 import {
   ADMIN_CHANGE,
   admitNode,
+  changeEverywhere,
   leave,
   transferLeader,
 } from "../../cluster/admin/cluster-admin.js";
@@ -14,6 +16,7 @@ import { removePredecessor } from "../../cluster/admin/replace-member.js";
 import type { ClusterDialer } from "../../cluster/join/cluster-dialer.js";
 import { invalidField } from "../../model/kv/kv-error.js";
 import { checkTtl } from "../../model/kv/limits.js";
+import { RESTORE_KEYSPACE } from "../../model/map/apply-map-command.js";
 import type { MapCommand } from "../../model/map/map-command.js";
 import type { Router } from "../../routing/router.js";
 import { ANY_USER, keyspaceAdmin, STATUS } from "./access-rules.js";
@@ -27,7 +30,16 @@ const MAX_WAIT_MS = 60_000;
 
 export const MAP_POLL: CallRules = { access: STATUS, onStandby: "allow", pacing: "poll" };
 const JOIN: CallRules = { access: { callers: "joiningNodes", audit: "admin" }, onStandby: "allow" };
-const CREATE = keyspaceAdmin<RequestOf<"createKeyspace">>(({ keyspace }) => keyspace?.name ?? "");
+const CREATE: CallRules<RequestOf<"createKeyspace">> = {
+  access: {
+    callers: "users",
+    needs: "admin on the whole keyspace, and for a restore the role admin",
+    allows: (rights, { keyspace, restore }) =>
+      restore ? rights.isAdmin : rights.in(keyspace?.name ?? "").admin.isAll,
+    audit: "admin",
+  },
+  onStandby: "refuse",
+};
 const CREATE_QUORUM: CallRules<RequestOf<"createQuorumKeyspace">> = {
   access: {
     callers: "users",
@@ -76,11 +88,13 @@ export function createClusterService(
     listKeyspaces: calls.read({ access: ANY_USER, onStandby: "allow" }, () => ({
       keyspaces: toMapResponse(cluster()).keyspaces,
     })),
-    createKeyspace: calls.write({ access: CREATE, onStandby: "refuse" }, ({ keyspace }) => {
+    createKeyspace: calls.write(CREATE, async ({ keyspace, restore }) => {
       const { name = "", defaultTtlMs = 0 } = keyspace ?? {};
       if (keyspace?.quorum) throw invalidField("keyspace.quorum", "use CreateQuorumKeyspace");
       checkTtl(defaultTtlMs);
-      return change({ type: "create-keyspace", name, defaultTtlMs });
+      if (restore === undefined) return change({ type: "create-keyspace", name, defaultTtlMs });
+      await beginRestore(cluster(), name, restore);
+      return {};
     }),
     createQuorumKeyspace: calls.write(CREATE_QUORUM, async ({ keyspace }) => {
       const { name = "", defaultTtlMs = 0, quorum } = keyspace ?? {};
@@ -90,7 +104,9 @@ export function createClusterService(
     }),
     dropKeyspace: calls.write({ access: DROP, onStandby: "refuse" }, async ({ name }) => {
       const count = await countKeys(cluster(), name);
-      await change({ type: "drop-keyspace", name });
+      const drop = { type: "drop-keyspace", name } as const;
+      // This ends a restore, whose keyspaces must then be served by every node.
+      await (RESTORE_KEYSPACE.test(name) ? changeEverywhere(cluster(), drop) : change(drop));
       // The count is returned only for the audit log. The client's response does not include it.
       return count;
     }),

@@ -8,6 +8,7 @@ import {
   type KeyRange,
   METHODS,
   type MessageType,
+  type PutOperation as PutOperationMessage,
   type ReadOptions,
   type ShardRevision,
   type TxnOperation as TxnOperationMessage,
@@ -21,6 +22,7 @@ import { invalidField } from "../../model/kv/kv-error.js";
 import type {
   CompareAndSet,
   Expectation,
+  PutOperation,
   Txn,
   TxnOperation,
   WriteOperation,
@@ -101,8 +103,7 @@ function toCommitOperation(message: WriteOperationMessage, index: number): Write
   if (message.operation !== undefined) {
     throw invalidField(`operations[${index}].put_keeping_ttl`, "cannot be set with an operation");
   }
-  const { key, value, ttlMs } = message.putKeepingTtl;
-  return { type: "put", key, value, ttlMs, keepTtl: true };
+  return { ...toPut(message.putKeepingTtl), keepTtl: true };
 }
 
 function toTxnOperation({ operation }: TxnOperationMessage, field: string): TxnOperation {
@@ -114,7 +115,11 @@ function toTxnOperation({ operation }: TxnOperationMessage, field: string): TxnO
 
 function toOperation(operation: NonNullable<WriteOperationMessage["operation"]>): WriteOperation {
   if (operation.$case === "delete") return { type: "delete", key: operation.value.key };
-  const { key, value, ttlMs } = operation.value;
+  return toPut(operation.value);
+}
+
+function toPut({ key, value, ttlMs, skipDefaultTtl }: PutOperationMessage): PutOperation {
+  if (skipDefaultTtl === true) return { type: "put", key, value, ttlMs, skipDefaultTtl };
   return { type: "put", key, value, ttlMs };
 }
 
@@ -141,8 +146,25 @@ export function toWriteId(
   if (acknowledgedBelow > sequence) {
     throw invalidField("write_id.acknowledged_below", "must not exceed the sequence");
   }
-  const fingerprint = fingerprintOf(method, { ...request, keyspace, writeId: undefined });
+  const hashed: HashedRequest = { ...request, keyspace, writeId: undefined };
+  if (hashed.operations) hashed.operations = hashed.operations.map(toHashedStep);
+  if (hashed.then) hashed.then = hashed.then.map(toHashedStep);
+  if (hashed.otherwise) hashed.otherwise = hashed.otherwise.map(toHashedStep);
+  const fingerprint = fingerprintOf(method, hashed);
   return { sessionId, sequence, acknowledgedBelow, fingerprint };
+}
+
+type HashedStep = TxnOperationMessage & Pick<WriteOperationMessage, "putKeepingTtl">;
+type HashedRequest = Pick<TxnRequest, "keyspace" | "writeId"> &
+  Partial<Record<"operations" | "then" | "otherwise", HashedStep[]>>;
+
+/** Leaves out `skip_default_ttl`, which the hash of an earlier release does not cover. */
+function toHashedStep(step: HashedStep): HashedStep {
+  const { operation, putKeepingTtl: kept } = step;
+  if (kept?.skipDefaultTtl !== undefined)
+    return { operation, putKeepingTtl: { ...kept, skipDefaultTtl: undefined } };
+  if (operation?.$case !== "put" || operation.value.skipDefaultTtl === undefined) return step;
+  return { operation: { $case: "put", value: { ...operation.value, skipDefaultTtl: undefined } } };
 }
 
 /**

@@ -28,7 +28,7 @@ export async function countKeys(
   const deadline = new Deadline(clock, { timeoutMs: MAX_COUNT_MS });
   let keys = 0;
   try {
-    const scan = { ...ALL_KEYS, keyspace: router.keyspace(name).number, countOnly: true };
+    const scan = { ...ALL_KEYS, keyspace: router.anyKeyspace(name).number, countOnly: true };
     for await (const { entries, count } of router.scan(scan, LINEARIZABLE, deadline.scope())) {
       keys += count ?? entries.length;
       if (deadline.leftMs <= 0) return { keys, isExact: false };

@@ -30,6 +30,8 @@ export interface PutOperation {
    * only in a commit.
    */
   readonly keepTtl?: boolean | undefined;
+  /** Keeps the router from applying the keyspace's default TTL. It is not part of a shard's command. */
+  readonly skipDefaultTtl?: true;
 }
 
 interface DeleteOperation {

@@ -343,3 +343,14 @@ test("the keyspace that tracks a restore's progress does not count towards the k
   const older = after({ ...start, featureLevel: 6 }, progress);
   expect(refusal(older, create("last"))).toBe("CLUSTER_STATE");
 });
+
+test("a restore begins once, however often and late its command is repeated", () => {
+  const [name, start] = [`titan-restore-${"0".repeat(16)}`, mapOf("a")];
+  const number = start.nextKeyspaceNumber;
+  const begin: MapCommand = { type: "begin-restore", name, number, fills: ["default", "new"] };
+  const begun = after(start, begin);
+  expect(decodeMap(encodeMap(begun)).keyspaces[1]?.fills).toEqual(["default", "new"]);
+  expect(after(begun, begin)).toBe(begun);
+  expect(refusal(begun, { ...begin, name: "other", number: number + 1 })).toBe("CLUSTER_STATE");
+  expect(refusal(after(begun, { type: "drop-keyspace", name }), begin)).toBe("CLUSTER_STATE");
+});

@@ -40,7 +40,7 @@ import {
 import { beginSplit, cancelSplit, finishSplit, growShards, setAutoSplit } from "./splits.js";
 import { changeStandby } from "./standby.js";
 
-const MAX_KEYSPACES = 1024;
+export const MAX_KEYSPACES = 1024;
 /**
  * Matches the keyspace in which an unfinished restore keeps its progress. One such keyspace is
  * exempt from `MAX_KEYSPACES`.
@@ -100,6 +100,8 @@ function change(
       return createKeyspace(map, command);
     case "create-quorum-keyspace":
       return createQuorumKeyspace(map, command);
+    case "begin-restore":
+      return beginRestore(map, command);
     case "alter-keyspace":
       return alterKeyspace(map, command);
     case "set-replication-factor":
@@ -294,6 +296,24 @@ function createQuorumKeyspace(
   const keyspaces = map.keyspaces.map((one) => (one.number === number ? { ...one, quorum } : one));
   const quorumSecret = map.quorumSecret ?? secret;
   return { map: { ...map, keyspaces, quorumSecret, quorumFence: map.epoch }, number };
+}
+
+function beginRestore(
+  before: ClusterMap,
+  { name, number, fills }: FieldsOf<"begin-restore">,
+): MapChange {
+  if (before.keyspaces.some((one) => one.name === name && one.number === number))
+    return done(before);
+  if (before.keyspaces.some((one) => one.fills !== undefined))
+    throw refuse("CLUSTER_STATE", "another restore is unfinished: resume it, or abandon it");
+  // Otherwise a delayed copy of the command could close the keyspaces of a finished restore.
+  if (number !== before.nextKeyspaceNumber) {
+    const message = "a keyspace was created while the restore began: try again";
+    throw refuse("CLUSTER_STATE", message, { restore: "outdated" });
+  }
+  const { map } = createKeyspace(before, { name, defaultTtlMs: 0 });
+  const keyspaces = map.keyspaces.map((one) => (one.number === number ? { ...one, fills } : one));
+  return { map: { ...map, keyspaces }, number };
 }
 
 function dropKeyspace(map: ClusterMap, name: string): MapChange {

@@ -138,6 +138,8 @@ const keyspaceSchema = record({
   quota: record(quotaSchema.shape).optional(),
   /** Absent for a keyspace that is replicated by Raft. */
   quorum: quorumSchema.optional(),
+  /** Of a restore's progress keyspace: the names of the keyspaces that refuse calls while it exists. */
+  fills: z.array(text).optional(),
 });
 export type MapKeyspace = z.output<typeof keyspaceSchema>;
 

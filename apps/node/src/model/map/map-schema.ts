@@ -84,6 +84,8 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
     quorum: quorumSchema,
     secret: text,
   }),
+  // Creates a restore's progress keyspace, provided that it gets this `number`.
+  command("begin-restore", { name: text, number: count, fills: z.array(text) }),
   // A setting that is left out stays as it is.
   command("alter-keyspace", {
     name: z.string().max(64),

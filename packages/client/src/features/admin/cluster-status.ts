@@ -167,6 +167,12 @@ export interface ClusterStatus {
     readonly moment?: string;
     readonly isPartial: boolean;
   };
+  /** Present while a restore is running or interrupted. Its `keyspaces` refuse calls. */
+  readonly unfinishedRestore?: {
+    /** Dropping this keyspace abandons the restore. */
+    readonly progressKeyspace: string;
+    readonly keyspaces: readonly string[];
+  };
   /** Present once a backup has reported to the cluster. */
   readonly backups?: {
     /** The age of the last backup of all keys. */
@@ -395,6 +401,7 @@ function clusterStatus(message: StatusMessage): ClusterStatus {
     ...(message.autoSplit !== undefined && { autoSplit: message.autoSplit }),
     ...(message.growth && { growth: { ...message.growth } }),
     ...standbyOf(message),
+    ...(message.unfinishedRestore && { unfinishedRestore: message.unfinishedRestore }),
     ...(message.backups && { backups: message.backups }),
     clockCorrectionMs: message.clockCorrectionMs,
     nodes: message.nodes.map(nodeOf),

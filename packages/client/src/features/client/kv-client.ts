@@ -10,6 +10,7 @@ import {
   type Origin,
   offerScanAndFetch,
   resolveValues,
+  SKIP_DEFAULT_TTL,
   type TransactionCallback,
   type TransactionOptions,
   type ValuesOption,
@@ -85,6 +86,7 @@ import type * as api from "./api.js";
 /** The settings that are specific to one view. */
 interface ViewSettings<V> extends Coding<V> {
   readonly closesConnections: boolean;
+  readonly skipsDefaultTtl?: boolean | undefined;
 }
 
 const READ_OPTIONS: OptionNames<api.GetOptions> = {
@@ -136,9 +138,9 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     shared: Shared,
     private readonly settings: ViewSettings<V>,
   ) {
-    const { values, keys, keyspace } = settings;
+    const { values, keys, keyspace, skipsDefaultTtl } = settings;
     const { maxMessageBytes } = shared.caller.options;
-    const codec = new MessageCodec<V, K>(values, keys, maxMessageBytes, keyspace);
+    const codec = new MessageCodec<V, K>(values, keys, maxMessageBytes, keyspace, skipsDefaultTtl);
     this.shared = { ...shared, codec, keyspace };
     this.logs = shared.logs;
     this.access = new CallingAccessAdmin(shared.caller, keyspace);
@@ -417,6 +419,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
       keys: checkKeysOption(keys),
       keyspace: keyspace === undefined ? this.shared.keyspace : checkKeyspaceName(keyspace),
       closesConnections: false,
+      skipsDefaultTtl: SKIP_DEFAULT_TTL in options || this.settings.skipsDefaultTtl,
     }) as never;
   }
 

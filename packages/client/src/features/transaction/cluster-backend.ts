@@ -327,8 +327,10 @@ function mayGuess({ attempt, mayGiveWay }: TransactionCall): boolean {
   return attempt === 1 && mayGiveWay === true;
 }
 
-function toOperation({ key, value, ttlMs = 0, keepTtl }: BufferedWrite): WriteOperation {
+function toOperation(write: BufferedWrite): WriteOperation {
+  const { key, value, ttlMs = 0, keepTtl, skipDefaultTtl } = write;
   if (value === undefined) return { operation: { $case: "delete", value: { key } } };
-  if (keepTtl) return { operation: undefined, putKeepingTtl: { key, value, ttlMs } };
-  return { operation: { $case: "put", value: { key, value, ttlMs } } };
+  const put = { key, value, ttlMs, skipDefaultTtl };
+  if (keepTtl) return { operation: undefined, putKeepingTtl: put };
+  return { operation: { $case: "put", value: put } };
 }

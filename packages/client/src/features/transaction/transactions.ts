@@ -99,11 +99,12 @@ export class Transactions {
 
 function codingOf<V, K extends Key>(codec: MessageCodec<V, K>): TransactionCoding<V, K, V> {
   return {
+    skipDefaultTtl: codec.skipDefaultTtl,
     encodeKey: keyToBytes,
     encodeValue: (value) => codec.value(value),
     decodeKey: (key) => codec.key(key),
     decodeValue: (value, key) => codec.decode(value, key),
-    withValues: (values) => codingOf(codec.withValues(resolveValues(values))),
+    withValues: (values, skips) => codingOf(codec.withValues(resolveValues(values), skips)),
     spanOf(bounds) {
       const range = toKeyRange(bounds);
       return range && spanOf(range);

@@ -1,25 +1,24 @@
 /**
- * Refuses to write in a keyspace with a default TTL, where records and their index entries would expire
- * at different times. `KeyValueStore` cannot ask for that setting, so a probe writes, reads and deletes
- * one key in a single step. The setting can change, so writes repeat the probe at intervals.
+ * Records, index entries and jobs are written without the keyspace's default TTL. A cluster below feature
+ * level 12, or a store that does not know `SKIP_DEFAULT_TTL`, cannot do that. So before the first write, a
+ * probe writes, reads and deletes one key in a single step, and writes are refused if it got a TTL.
  */
 import type { CallOptions, KeyValueStore, StoredEntry } from "@titan/kv-common";
 import { CollectionError } from "../../model/errors.js";
 
-const INTERVAL_MS = 10_000;
-
 export class DefaultTtlCheck {
   readonly #store: KeyValueStore<string>;
   readonly #name: string;
-  readonly #nowMs: () => number;
+  readonly #subject: string;
   #isEmbedded = false;
-  #dueMs = Number.NEGATIVE_INFINITY;
+  #hasPassed = false;
   #probe: Promise<CollectionError | undefined> | undefined;
 
-  constructor(store: KeyValueStore<string>, name: string, nowMs: () => number) {
+  /** @param subject such as "the queue mails" */
+  constructor(store: KeyValueStore<string>, name: string, subject: string) {
     this.#store = store;
     this.#name = name;
-    this.#nowMs = nowMs;
+    this.#subject = subject;
   }
 
   get probeKey(): string {
@@ -32,28 +31,28 @@ export class DefaultTtlCheck {
 
   /**
    * Learns the kind of backend from any entry. An entry without a revision comes from an embedded
-   * store, which has no default TTL and needs no probes.
+   * store, which has no default TTL and needs no probe.
    */
   observe(entry: StoredEntry<string> | undefined): void {
     if (entry !== undefined) this.#isEmbedded = !("revision" in entry);
   }
 
   /**
-   * Starts a probe if one is due, or joins the one that is running.
-   * @returns undefined if none is due, or else a promise of the error, if any, that the write must
+   * Starts a probe unless one has passed, or joins the one that is running.
+   * @returns undefined if none is needed, or else a promise of the error, if any, that the write must
    *   throw
    */
   start(): Promise<CollectionError | undefined> | undefined {
-    if (this.#isEmbedded || this.#nowMs() < this.#dueMs) return undefined;
+    if (this.#isEmbedded || this.#hasPassed) return undefined;
     this.#probe ??= this.#run().finally(() => {
       this.#probe = undefined;
     });
     return this.#probe;
   }
 
-  /** Probes at once, for the writes that define or build an index. */
+  /** As `start`, within the limits of one call. @throws CollectionError `COLLECTION_UNSUPPORTED` */
   async enforce(options: CallOptions): Promise<void> {
-    const refusal = this.#isEmbedded ? undefined : await this.#run(options);
+    const refusal = this.#isEmbedded || this.#hasPassed ? undefined : await this.#run(options);
     if (refusal !== undefined) throw refusal;
   }
 
@@ -64,14 +63,22 @@ export class DefaultTtlCheck {
       { type: "get", key },
       { type: "delete", key },
     ] as const;
-    // A failed probe is ignored here. The write that follows it will report the cause.
-    const answer = (await this.#store.txn({ then }, options).catch(() => undefined))?.answers[1];
-    if (answer?.type !== "get") return undefined;
-    this.observe(answer.entry);
-    const isAllowed = answer.entry?.ttlMs === undefined;
-    this.#dueMs = this.#nowMs() + (isAllowed ? INTERVAL_MS : 0);
-    if (isAllowed) return undefined;
-    const message = `the collection ${this.#name} needs a keyspace without a default TTL, since its records and index entries would expire separately; if records were written since that TTL was set, remove it and call rebuild() before they expire`;
+    try {
+      const answer = (await this.#store.txn({ then }, options)).answers[1];
+      if (answer?.type !== "get") return undefined;
+      this.observe(answer.entry);
+      this.#hasPassed = answer.entry?.ttlMs === undefined;
+      if (this.#hasPassed) return undefined;
+    } catch (error) {
+      // Any other failure is ignored here. The write that follows will report the cause.
+      if (!isDefaultTtlRefusal(error)) return undefined;
+    }
+    const message = `${this.#subject} would expire with the keyspace's default TTL: upgrade all nodes, or use a keyspace without a default TTL`;
     return new CollectionError("COLLECTION_UNSUPPORTED", message);
   }
+}
+
+function isDefaultTtlRefusal(error: unknown): boolean {
+  const { metadata } = Object(error) as { readonly metadata?: Record<string, string> };
+  return metadata?.["default_ttl_ms"] !== undefined;
 }

@@ -211,6 +211,8 @@ export interface RestoreEntriesRequest {
 export interface CurrentKeyspaces {
   /** All of them. */
   keyspaces: PinnedKeyspace[];
+  /** The ID of the next new keyspace, for a RestoreStart. Absent below feature level 12. */
+  nextId?: number | undefined;
 }
 
 /** What one node can store. */

@@ -277,7 +277,19 @@ export interface ClusterStatus {
     | Promotion
     | undefined;
   /** `balancer` as values. Absent if the node in charge did not answer, or reports only the sentence. */
-  balancerActivity?: BalancerActivity | undefined;
+  balancerActivity?:
+    | BalancerActivity
+    | undefined;
+  /** Set while a restore keeps keyspaces from serving. */
+  unfinishedRestore?: UnfinishedRestore | undefined;
+}
+
+/** A restore of whole, empty keyspaces that is running or was interrupted. */
+export interface UnfinishedRestore {
+  /** The keyspace with its progress. Dropping that abandons the restore. */
+  progressKeyspace: string;
+  /** The keyspaces that refuse calls. */
+  keyspaces: string[];
 }
 
 /** What the balancer does and waits for. All kinds are stable names, and later releases may add some. */
@@ -875,7 +887,25 @@ export interface ListKeyspacesResponse {
 /** Creates a keyspace. */
 export interface CreateKeyspaceRequest {
   /** Its name and settings. The name must be free. */
-  keyspace: Keyspace | undefined;
+  keyspace:
+    | Keyspace
+    | undefined;
+  /**
+   * Set for the keyspace in which a restore keeps its progress. It needs the role admin and feature
+   * level 12.
+   */
+  restore?: RestoreStart | undefined;
+}
+
+/** Begins a restore of whole, empty keyspaces. */
+export interface RestoreStart {
+  /**
+   * Until the progress keyspace is dropped, these refuse all calls on keys but the restore's, with
+   * CLUSTER_STATE and the metadata `restore: unfinished`. They need not exist yet.
+   */
+  keyspaces: string[];
+  /** CurrentKeyspaces.next_id. The call fails if that has changed, so a delayed copy has no effect. */
+  nextId: number;
 }
 
 /** Response to a CreateKeyspaceRequest. */

@@ -1760,6 +1760,7 @@ function writeClusterStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.Clus
   if ($m.standby != null) { $w.open(242); writeStandbyStatus($w, $m.standby); $w.close(); }
   if ($m.promotion != null) { $w.open(250); writePromotion($w, $m.promotion); $w.close(); }
   if ($m.balancerActivity != null) { $w.open(258); writeBalancerActivity($w, $m.balancerActivity); $w.close(); }
+  if ($m.unfinishedRestore != null) { $w.open(266); writeUnfinishedRestore($w, $m.unfinishedRestore); $w.close(); }
 }
 
 function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus {
@@ -1781,6 +1782,7 @@ function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus 
   let standby: cluster.ClusterStatus["standby"] = undefined;
   let promotion: cluster.ClusterStatus["promotion"] = undefined;
   let balancerActivity: cluster.ClusterStatus["balancerActivity"] = undefined;
+  let unfinishedRestore: cluster.ClusterStatus["unfinishedRestore"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -1838,12 +1840,15 @@ function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus 
       case 258:
         balancerActivity = readBalancerActivity($r, $r.nestedEnd());
         break;
+      case 266:
+        unfinishedRestore = readUnfinishedRestore($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { clusterId, epoch, nodeNumber, metaLeader, nodes, shards, balancerPaused, clockCorrectionMs, replicationFactor, balancer, divergent, leaderPlacement, autoSplit, growth, backups, standby, promotion, balancerActivity };
+  return { clusterId, epoch, nodeNumber, metaLeader, nodes, shards, balancerPaused, clockCorrectionMs, replicationFactor, balancer, divergent, leaderPlacement, autoSplit, growth, backups, standby, promotion, balancerActivity, unfinishedRestore };
 }
 
 function completeClusterStatus($m: cluster.DeepPartial<cluster.ClusterStatus>): cluster.ClusterStatus {
@@ -1866,6 +1871,7 @@ function completeClusterStatus($m: cluster.DeepPartial<cluster.ClusterStatus>): 
     standby: $m.standby == null ? undefined : completeStandbyStatus($m.standby),
     promotion: $m.promotion == null ? undefined : completePromotion($m.promotion),
     balancerActivity: $m.balancerActivity == null ? undefined : completeBalancerActivity($m.balancerActivity),
+    unfinishedRestore: $m.unfinishedRestore == null ? undefined : completeUnfinishedRestore($m.unfinishedRestore),
   };
 }
 
@@ -1874,6 +1880,48 @@ export const ClusterStatus = /* @__PURE__ */ messageType<cluster.ClusterStatus, 
   completeClusterStatus,
   writeClusterStatus,
   readClusterStatus,
+);
+
+function writeUnfinishedRestore($w: WireWriter, $m: cluster.DeepPartial<cluster.UnfinishedRestore>): void {
+  if ($m.progressKeyspace != null && !($m.progressKeyspace === "")) $w.string(10, $m.progressKeyspace);
+  if ($m.keyspaces != null) {
+    checkCount($m.keyspaces, "keyspaces");
+    for (const $element of $m.keyspaces) { $w.string(18, $element); }
+  }
+}
+
+function readUnfinishedRestore($r: WireReader, $end: number): cluster.UnfinishedRestore {
+  let progressKeyspace: cluster.UnfinishedRestore["progressKeyspace"] = "";
+  let keyspaces: cluster.UnfinishedRestore["keyspaces"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        progressKeyspace = $r.stringVerify();
+        break;
+      case 18:
+        append(keyspaces, $r.stringVerify());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { progressKeyspace, keyspaces };
+}
+
+function completeUnfinishedRestore($m: cluster.DeepPartial<cluster.UnfinishedRestore>): cluster.UnfinishedRestore {
+  return {
+    progressKeyspace: $m.progressKeyspace ?? "",
+    keyspaces: $m.keyspaces?.slice() ?? [],
+  };
+}
+
+export type UnfinishedRestore = cluster.UnfinishedRestore;
+export const UnfinishedRestore = /* @__PURE__ */ messageType<cluster.UnfinishedRestore, cluster.DeepPartial<cluster.UnfinishedRestore>>(
+  completeUnfinishedRestore,
+  writeUnfinishedRestore,
+  readUnfinishedRestore,
 );
 
 function writeBalancerActivity($w: WireWriter, $m: cluster.DeepPartial<cluster.BalancerActivity>): void {
@@ -4005,27 +4053,33 @@ export const ListKeyspacesResponse = /* @__PURE__ */ messageType<cluster.ListKey
 
 function writeCreateKeyspaceRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.CreateKeyspaceRequest>): void {
   if ($m.keyspace != null) { $w.open(10); writeKeyspace($w, $m.keyspace); $w.close(); }
+  if ($m.restore != null) { $w.open(18); writeRestoreStart($w, $m.restore); $w.close(); }
 }
 
 function readCreateKeyspaceRequest($r: WireReader, $end: number): cluster.CreateKeyspaceRequest {
   let keyspace: cluster.CreateKeyspaceRequest["keyspace"] = undefined;
+  let restore: cluster.CreateKeyspaceRequest["restore"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
         keyspace = readKeyspace($r, $r.nestedEnd());
         break;
+      case 18:
+        restore = readRestoreStart($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { keyspace };
+  return { keyspace, restore };
 }
 
 function completeCreateKeyspaceRequest($m: cluster.DeepPartial<cluster.CreateKeyspaceRequest>): cluster.CreateKeyspaceRequest {
   return {
     keyspace: $m.keyspace == null ? undefined : completeKeyspace($m.keyspace),
+    restore: $m.restore == null ? undefined : completeRestoreStart($m.restore),
   };
 }
 
@@ -4034,6 +4088,48 @@ export const CreateKeyspaceRequest = /* @__PURE__ */ messageType<cluster.CreateK
   completeCreateKeyspaceRequest,
   writeCreateKeyspaceRequest,
   readCreateKeyspaceRequest,
+);
+
+function writeRestoreStart($w: WireWriter, $m: cluster.DeepPartial<cluster.RestoreStart>): void {
+  if ($m.keyspaces != null) {
+    checkCount($m.keyspaces, "keyspaces");
+    for (const $element of $m.keyspaces) { $w.string(10, $element); }
+  }
+  if ($m.nextId != null && !($m.nextId === 0)) $w.uint32(16, $m.nextId);
+}
+
+function readRestoreStart($r: WireReader, $end: number): cluster.RestoreStart {
+  let keyspaces: cluster.RestoreStart["keyspaces"] = [];
+  let nextId: cluster.RestoreStart["nextId"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(keyspaces, $r.stringVerify());
+        break;
+      case 16:
+        nextId = $r.uint32();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { keyspaces, nextId };
+}
+
+function completeRestoreStart($m: cluster.DeepPartial<cluster.RestoreStart>): cluster.RestoreStart {
+  return {
+    keyspaces: $m.keyspaces?.slice() ?? [],
+    nextId: $m.nextId ?? 0,
+  };
+}
+
+export type RestoreStart = cluster.RestoreStart;
+export const RestoreStart = /* @__PURE__ */ messageType<cluster.RestoreStart, cluster.DeepPartial<cluster.RestoreStart>>(
+  completeRestoreStart,
+  writeRestoreStart,
+  readRestoreStart,
 );
 
 function writeCreateKeyspaceResponse(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.CreateKeyspaceResponse>): void {
@@ -5438,12 +5534,14 @@ function writePutOperation($w: WireWriter, $m: kv.DeepPartial<kv.PutOperation>):
   if ($m.key != null && !($m.key.length === 0)) $w.bytes(10, $m.key);
   if ($m.value != null && !($m.value.length === 0)) $w.bytes(18, $m.value);
   if ($m.ttlMs != null && !($m.ttlMs === 0)) $w.uint64(24, $m.ttlMs);
+  if ($m.skipDefaultTtl != null) { $w.bool(32, $m.skipDefaultTtl); }
 }
 
 function readPutOperation($r: WireReader, $end: number): kv.PutOperation {
   let key: kv.PutOperation["key"] = EMPTY_BYTES;
   let value: kv.PutOperation["value"] = EMPTY_BYTES;
   let ttlMs: kv.PutOperation["ttlMs"] = 0;
+  let skipDefaultTtl: kv.PutOperation["skipDefaultTtl"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -5456,12 +5554,15 @@ function readPutOperation($r: WireReader, $end: number): kv.PutOperation {
       case 24:
         ttlMs = $r.safeUint64();
         break;
+      case 32:
+        skipDefaultTtl = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { key, value, ttlMs };
+  return { key, value, ttlMs, skipDefaultTtl };
 }
 
 function completePutOperation($m: kv.DeepPartial<kv.PutOperation>): kv.PutOperation {
@@ -5469,6 +5570,7 @@ function completePutOperation($m: kv.DeepPartial<kv.PutOperation>): kv.PutOperat
     key: $m.key ?? EMPTY_BYTES,
     value: $m.value ?? EMPTY_BYTES,
     ttlMs: $m.ttlMs ?? 0,
+    skipDefaultTtl: $m.skipDefaultTtl ?? undefined,
   };
 }
 
@@ -8324,27 +8426,33 @@ function writeCurrentKeyspaces($w: WireWriter, $m: backup.DeepPartial<backup.Cur
     checkCount($m.keyspaces, "keyspaces");
     for (const $element of $m.keyspaces) { $w.open(10); writePinnedKeyspace($w, $element); $w.close(); }
   }
+  if ($m.nextId != null) { $w.uint32(16, $m.nextId); }
 }
 
 function readCurrentKeyspaces($r: WireReader, $end: number): backup.CurrentKeyspaces {
   let keyspaces: backup.CurrentKeyspaces["keyspaces"] = [];
+  let nextId: backup.CurrentKeyspaces["nextId"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(keyspaces, readPinnedKeyspace($r, $r.nestedEnd()));
         break;
+      case 16:
+        nextId = $r.uint32();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { keyspaces };
+  return { keyspaces, nextId };
 }
 
 function completeCurrentKeyspaces($m: backup.DeepPartial<backup.CurrentKeyspaces>): backup.CurrentKeyspaces {
   return {
     keyspaces: $m.keyspaces?.map(completePinnedKeyspace) ?? [],
+    nextId: $m.nextId ?? undefined,
   };
 }
 

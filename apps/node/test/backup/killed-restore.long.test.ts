@@ -1,0 +1,174 @@
+/** The keyspaces of a whole restore refuse calls until it has finished or is abandoned. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { TitanClient } from "@titan/client";
+import { type BackupProgress, backup, restore } from "@titan/client/backup";
+import { diagnose } from "@titan/client/doctor";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { TestCluster } from "../../src/testing/test-cluster.js";
+import { importSdk, lastRelease } from "../releases/install-release.mjs";
+import { testWith } from "../releases/release-test.js";
+
+vi.setConfig({ testTimeout: 300_000, hookTimeout: 180_000 });
+
+const KEYSPACES = ["default", "shop", "carts"];
+const KEYS = ["a", "b", "c"];
+const REFUSAL = {
+  code: "CLIENT_FAILED_PRECONDITION",
+  outcome: "not-applied",
+  message: expect.stringContaining("--resume"),
+  metadata: { restore: "unfinished" },
+};
+const directory = mkdtempSync(join(tmpdir(), "titan-killed-restore-"));
+const path = join(directory, "backup");
+let cluster: TestCluster;
+/** One for each node. */
+let clients: TitanClient[];
+let client: TitanClient;
+
+beforeAll(async () => {
+  cluster = await TestCluster.start({ nodes: 3, shards: 2, waitTimeoutMs: 120_000 });
+  clients = cluster.nodes.map(
+    (id) =>
+      new TitanClient({ endpoints: [cluster.endpoint(id)], discovery: false, timeoutMs: 60_000 }),
+  );
+  client = clients[0]!;
+  await client.admin.createKeyspace("shop");
+  await client.admin.createKeyspace("carts", { quorum: {} });
+  for (const name of KEYSPACES)
+    await client.keyspace(name).putMany(KEYS.map((key) => ({ key, value: name })));
+  await backup(client, path);
+});
+afterAll(async () => {
+  await Promise.all(clients.map((one) => one.close()));
+  await cluster.shutdown();
+  rmSync(directory, { recursive: true });
+});
+
+async function empty(): Promise<void> {
+  await client.deleteRange({ gte: "a" });
+  for (const { name } of await client.admin.listKeyspaces())
+    if (name !== "default") await client.admin.dropKeyspace(name);
+}
+
+/** Lets a restore make so many calls, and no more. @returns whether it has finished */
+async function restoreFor(calls: number): Promise<boolean> {
+  await using killed = new TitanClient({
+    endpoints: [cluster.endpoint("n1")],
+    timeoutMs: 60_000,
+    interceptors: [(_, next) => (calls-- > 0 ? next() : Promise.reject(new Error("killed")))],
+  });
+  try {
+    await restore(killed, path);
+    return true;
+  } catch (error) {
+    if (calls >= 0) throw error;
+    return false;
+  }
+}
+
+async function expectRestored(): Promise<void> {
+  for (const one of clients) {
+    for (const name of KEYSPACES)
+      expect(await one.keyspace(name).getMany(KEYS)).toEqual(KEYS.map(() => name));
+  }
+}
+
+async function restoreProblems(): Promise<string[]> {
+  const { findings } = diagnose([{ kind: "status", status: await client.status() }]);
+  return findings
+    .filter(({ severity, meaning }) => severity === "problem" && meaning.includes("restore"))
+    .map(({ advice }) => advice ?? "");
+}
+
+function interrupt({ phase }: BackupProgress): void {
+  if (phase === "restore") throw new Error("interrupted");
+}
+
+test("a restore that is killed at any call has either created nothing, or closed all its keyspaces", async () => {
+  let refused = 0;
+  await empty();
+  for (let calls = 0; !(await restoreFor(calls)); calls += 1) {
+    if ((await client.admin.listKeyspaces()).length === 1) {
+      expect([refused, await client.count()]).toEqual([0, 0]);
+      continue;
+    }
+    refused += 1;
+    for (const one of clients) {
+      for (const name of KEYSPACES) {
+        await expect(one.keyspace(name).get("a")).rejects.toMatchObject(REFUSAL);
+        await expect(one.keyspace(name).put("a", "new")).rejects.toMatchObject(REFUSAL);
+      }
+    }
+    expect(await restoreProblems()).toEqual([expect.stringContaining("--resume")]);
+    await restore(client, path, { resume: true });
+    await expectRestored();
+    expect(await restoreProblems()).toEqual([]);
+    await empty();
+  }
+  expect(refused).toBeGreaterThan(10);
+  await expectRestored();
+});
+
+test("every kind of call is refused until the restore is abandoned, but only in its keyspaces", async () => {
+  await empty();
+  const options = { keyspaces: ["shop"] };
+  await expect(restore(client, path, { ...options, onProgress: interrupt })).rejects.toThrow(
+    "interrupted",
+  );
+  const shop = client.keyspace("shop");
+  for (const call of [
+    () => shop.count(),
+    () => shop.keys().next(),
+    () => shop.get("a", { consistency: "stale" }),
+    () => shop.getMany(KEYS, { consistent: true }),
+    () => shop.delete("a"),
+    () => shop.deleteRange({ prefix: "a" }),
+    () => shop.take({ prefix: "a" }),
+    () => shop.increment("n"),
+    () => shop.transaction((tx) => tx.put("a", "new")),
+    () => shop.snapshot(),
+    () => shop.lock("lock"),
+    () => shop.watch()[Symbol.asyncIterator]().next(),
+    () => restore(client, path, { ...options, existing: "keep" }),
+  ])
+    await expect(call(), String(call)).rejects.toMatchObject(REFUSAL);
+  await client.put("a", "served");
+
+  const [advice = ""] = await restoreProblems();
+  await client.admin.dropKeyspace(/titan-restore-\w+/.exec(advice)![0]);
+  for (const one of clients) await one.keyspace("shop").put("a", "new");
+  expect(await restoreProblems()).toEqual([]);
+});
+
+testWith(lastRelease())(
+  "the last release restores, and finishes a restore of this one",
+  async () => {
+    const sdk: { TitanClient: typeof TitanClient; restore: typeof restore } = await importSdk(
+      lastRelease(),
+    );
+    await using old = new sdk.TitanClient({
+      endpoints: [cluster.endpoint("n2")],
+      timeoutMs: 60_000,
+    });
+    await empty();
+    await sdk.restore(old, path);
+    await expectRestored();
+
+    await empty();
+    await expect(restore(client, path, { onProgress: interrupt })).rejects.toThrow("interrupted");
+    await expect(old.get("a")).rejects.toMatchObject(REFUSAL);
+    await sdk.restore(old, path, { resume: true });
+    await expectRestored();
+  },
+);
+
+test("a restore of a prefix leaves its keyspaces open", async () => {
+  await empty();
+  await expect(restore(client, path, { prefix: "a", onProgress: interrupt })).rejects.toThrow(
+    "interrupted",
+  );
+  await client.put("b", "served");
+  expect(await restoreProblems()).toEqual([]);
+});
