@@ -17,6 +17,7 @@ import type { Contents } from "./write-log.js";
 type Existing = "replace" | undefined;
 
 const RIVAL_WITHIN_MS = 60_000;
+const PROGRESS = /^titan-restore-/;
 const SUPERSEDED = /has taken over|^BACKUP_NOT_EMPTY|no keyspace "titan-restore-/;
 
 export async function restoreMoments(backup: Backup): Promise<void> {
@@ -31,7 +32,19 @@ export async function restoreMoments(backup: Backup): Promise<void> {
     const main = async (operator: SimClient, resume: boolean): Promise<void> => {
       if (existing === "replace") await abandonRestore(operator);
       at ??= await chooseMoment(backup, operator);
+      if (existing === undefined && !resume && operator.random.chance(0.5)) {
+        // A kill at a random time seldom falls between the first write and the last.
+        let steps = 1 + operator.random.nextInt(4);
+        site.replicas.listeners.add(() => {
+          const hasBegun = site.replicas.map?.keyspaces.some(({ name }) => PROGRESS.test(name));
+          if (hasBegun && --steps === 0) site.world.after(0, () => operator.process.kill());
+        });
+      }
+      const isClosable = resume && existing === undefined && !cluster.scenario.isUpgrade;
+      const served = isClosable ? await readUnlessClosed(operator) : undefined;
       contents = await restoreMoment(backup, operator, { at, existing, resume });
+      if (served !== undefined && served.size > 0 && !isDeepStrictEqual(served, contents))
+        operator.fail("closed until restored", "a killed restore served a part of its keys");
     };
     await runCommand(site, "restore", main, random.pick([0, 80 + 20 * network.latencyMs]));
     return contents;
@@ -89,6 +102,18 @@ function abandonRestore(client: SimClient): Promise<void> {
     const unfinished = (await sdk.status()).cluster?.unfinishedRestore;
     if (unfinished !== undefined) await sdk.admin.dropKeyspace(unfinished.progressKeyspace);
   });
+}
+
+/** @returns undefined if the keyspace refuses calls because its restore is unfinished */
+function readUnlessClosed(client: SimClient): Promise<Contents | undefined> {
+  return client.retryUntilOk("read before resuming", (sdk) =>
+    collect(sdk.entries()).catch((error: unknown) => {
+      const { metadata } = Object(error) as { readonly metadata?: Record<string, string> };
+      if (metadata?.["restore"] !== "unfinished") throw error;
+      client.cluster.count("checked: closed keyspaces");
+      return undefined;
+    }),
+  );
 }
 
 function readAll(client: SimClient): Promise<Contents> {
