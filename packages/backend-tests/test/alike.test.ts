@@ -126,6 +126,37 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
     expect(await db.count({ prefix: "k", lt: undefined })).toBe(1);
   });
 
+  test("deleteRange and take refuse an unknown option that is undefined", async () => {
+    const db = (await open())();
+    await db.put("k", 1);
+    const range = { prefix: "k", before: undefined };
+    await expect(db.deleteRange(range)).rejects.toThrow('has no option "before": use lt');
+    await expect(db.take(range)).rejects.toThrow('has no option "before": use lt');
+    expect(await db.count(range)).toBe(1);
+    expect(await db.deleteRange({ prefix: "k", timeoutMs: undefined })).toBe(1);
+  });
+
+  test("cas and txn refuse a misspelt field of a condition, and an if that is undefined", async () => {
+    const db = (await open())();
+    await db.put("k", 1);
+    const expected = { value: 1, revison: 99 };
+    await expect(db.cas("k", { expected, value: 2 })).rejects.toThrow('no option "revison"');
+    const then = [{ type: "delete", key: "k" }] as const;
+    const condition = { key: "k", exists: true, valeu: 7 };
+    await expect(db.txn({ if: [condition], then })).rejects.toThrow('no option "valeu"');
+    await expect(db.txn({ if: undefined, then })).rejects.toThrow("if is undefined");
+    expect(await db.get("k")).toBe(1);
+    expect((await db.txn({ then, otherwise: undefined })).succeeded).toBe(true);
+  });
+
+  test("watch refuses a key that is undefined", async () => {
+    const db = (await open())();
+    expect(() => db.watch({ key: undefined })).toThrow("key is undefined");
+    expect(() => db.watch({ key: undefined, prefix: "k" })).toThrow("key is undefined");
+    await using watch = db.watch({ prefix: undefined });
+    expect((await watch.next()).value).toMatchObject({ type: "progress" });
+  });
+
   test("an update function that throws, hangs or mutates its argument does not affect other updates", async () => {
     const db = (await open())();
     await db.put("k", [], { ttlMs: 600_000 });

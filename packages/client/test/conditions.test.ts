@@ -261,15 +261,17 @@ test.each([
   },
 );
 
-test("unknown fields of a condition are ignored, unless they look like an intended comparison", async () => {
+test("a condition may have only the fields of a condition, an entry, an event or a result", async () => {
   const { client } = start();
   const { revision } = await client.put(key, "a");
   const holds = async (fields: object) =>
     (await client.txn({ if: [{ key, ...fields } as never] })).succeeded;
-  expect(await holds({ id: 7, revision, version: "v2" })).toBe(true);
-  expect(await holds({ id: 7, revision: revision + 1 })).toBe(false);
-  expect(await holds({ id: 7, value: "a" })).toBe(true);
+  expect(await holds({ revision, ttlMs: 5, siblings: 1 })).toBe(true);
+  expect(await holds({ revision: revision + 1, type: "delete", shard: 0 })).toBe(false);
   for (const fields of [
+    { id: 7, revision },
+    { value: "a", revison: 99 },
+    { value: "a", type: "!=" },
     { revision, operator: "greater" },
     { revision, absent: true },
     { value: "a", result: "!=" },
@@ -280,12 +282,13 @@ test("unknown fields of a condition are ignored, unless they look like an intend
     await expect(cas).rejects.toThrow(TypeError);
   }
   class Row {
-    readonly id = 7;
     get revision(): number {
       return revision;
     }
   }
   expect((await client.cas(key, { expected: new Row(), remove: true })).applied).toBe(true);
+  const written = await client.txn({ then: [{ type: "put", key, value: "b" }] });
+  expect((await client.cas(key, { expected: written, remove: true })).applied).toBe(true);
 });
 
 test("a copy of a built-in codec compares like the original", async () => {

@@ -24,6 +24,23 @@ async function openLimited(backend: string): Promise<Db> {
 }
 
 describe.each(["store", "server"])("on a %s", (backend) => {
+  test("watch() refuses a key that is undefined, and deleteMany() an unknown name that is", async () => {
+    const users = await openCollection(await openLimited(backend), "users", OPTIONS);
+    await users.put({ id: 1, name: "Ada" });
+    expect(() => users.watch({ key: undefined })).toThrow("key is undefined");
+    const query = { prefix: ["Ada"], age: undefined } as const;
+    await expect(users.by.name.deleteMany(query)).rejects.toThrow('has no option "age"');
+    expect(await users.by.name.count(query)).toBe(1);
+  });
+
+  test("dropIndex() allows an unknown option that is undefined, although it deletes a range", async () => {
+    const db = await openLimited(backend);
+    await (await openCollection(db, "users", OPTIONS)).put({ id: 1, name: "Ada" });
+    const users = await openCollection(db, "users", { key: "id" });
+    const options = { timeoutMs: 120_000, label: undefined };
+    expect(await users.dropIndex("name", options)).toBe(true);
+  });
+
   test.each([200, 1025, 100_000])(
     "a lookup by a string of %i characters finds no record",
     async (length) => {

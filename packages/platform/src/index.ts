@@ -45,6 +45,7 @@ export {
   checkOptions,
   misnamedOptionCheck,
   type OptionNames,
+  refuseUnknownNames,
   unknownOption,
 } from "./option-names.js";
 export { NEAR_MS, PageGrowth } from "./page-growth.js";

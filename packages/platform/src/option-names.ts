@@ -54,6 +54,15 @@ export function checkOptions(given: unknown, known: object, call: string): void 
 }
 
 /**
+ * Refuses an unknown name even if its value is `undefined`, which `checkOptions` lets pass. In a
+ * deletion, such a name is a condition that its caller believes to apply.
+ * @throws TypeError
+ */
+export function refuseUnknownNames(given: object | undefined, known: object, call: string): void {
+  for (const name in given) if (!(name in known)) throw unknownOption(name, known, call);
+}
+
+/**
  * Like `typeof`, but also recognizes a `RegExp` or a `Date`, which users sometimes pass in place of
  * options.
  */

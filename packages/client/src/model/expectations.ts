@@ -1,19 +1,33 @@
 /**
- * Converts entries, results, watch events and callers' own records into conditions for `cas` and
- * `txn`. An entry that the SDK returned is compared by its revision only. Any other object,
- * including a copy of an entry, is interpreted by its fields.
+ * Converts entries, results and watch events into conditions for `cas` and `txn`. An entry that the
+ * SDK returned is compared by its revision only. Any other object, including a copy of an entry, is
+ * interpreted by its fields.
  */
 import { constrainsCounters, type ResolvedCodec } from "@titan/kv-common";
-import { isRecord } from "@titan/platform";
+import { checkOptions, isRecord } from "@titan/platform";
 
 type Fields = Record<string, unknown>;
 
-const CONDITION_FIELDS = ["key", "value", "revision", "exists", "is", "as"];
-/** Names that suggest a comparison. Ignoring such a field would change what the caller meant. */
-const OPERATOR_NAME =
-  /^(op|operator|cmp|compar(e|ison|ator)|condition|not|absent|present|missing|exist|eq|equals?|neq?|not_?equals?|less|greater|[gl]te?)$/i;
-const OPERATOR = /^([<>]=?|[!=]==?|=|<>|eq|neq?|[gl]te?|(not[-_ ]?)?equals?|less|greater)$/i;
-const REVISION_NAME = /^(_?rev|version(stamp)?|etag|\w*revision)$/i;
+/** The fields of a condition, and the `ttlMs` of an entry, which is not compared. */
+const FIELDS = {
+  key: true,
+  value: true,
+  revision: true,
+  exists: true,
+  is: true,
+  as: true,
+  ttlMs: true,
+};
+/** Adds what entries, events and the results of `cas` and `txn` have beside their revision. */
+const FIELDS_WITH_REVISION = {
+  ...FIELDS,
+  siblings: true,
+  type: true,
+  shard: true,
+  applied: true,
+  succeeded: true,
+  answers: true,
+};
 
 /** A constructor that returns its argument lets a subclass add a private field to any object. */
 const Itself = function (object: object): object {
@@ -40,7 +54,8 @@ export class ReturnedEntry extends Itself {
 
 /**
  * @param isWritten whether the call stores this value under the condition's key
- * @returns `given` with only the fields that are conditions, or could be meant as one
+ * @returns `given` with only the fields that are conditions
+ * @throws TypeError for a field that no condition, entry, event or result has
  */
 export function asCondition(
   given: unknown,
@@ -53,21 +68,13 @@ export function asCondition(
       "a txn() across shards has a revision for each operation: pass { revision: result.revisions[index] }",
     );
   }
-  const condition: Fields = {};
-  // A loop over the fields of `given` would miss getters.
-  for (const name of CONDITION_FIELDS) condition[name] = given[name];
-  const hasRevision = condition["revision"] !== undefined;
-  for (const [name, value] of Object.entries(given)) {
-    const isSuspect =
-      OPERATOR_NAME.test(name) ||
-      (!hasRevision && REVISION_NAME.test(name)) ||
-      (!hasRevision && typeof value === "string" && OPERATOR.test(value));
-    if (isSuspect) condition[name] = value;
-  }
-  const isPlain = condition["is"] === undefined && condition["as"] === undefined;
-  if (hasRevision && isPlain && (ReturnedEntry.has(given) || isResult(given, codec, isWritten)))
-    condition["value"] = undefined;
-  return condition;
+  const { key, value, revision, exists, is, as } = given;
+  const hasRevision = revision !== undefined;
+  checkOptions(given, hasRevision ? FIELDS_WITH_REVISION : FIELDS, "a condition");
+  const isPlain = is === undefined && as === undefined;
+  const ignoresValue =
+    hasRevision && isPlain && (ReturnedEntry.has(given) || isResult(given, codec, isWritten));
+  return { key, value: ignoresValue ? undefined : value, revision, exists, is, as };
 }
 
 /**

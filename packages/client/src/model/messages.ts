@@ -6,12 +6,12 @@ import {
   type Condition,
   type ConditionContext,
   casCondition,
+  checkTxnFields,
   parseCondition,
   type RawEntry,
   type ResolvedCodec,
   SKIPPED,
   skippingErrors,
-  TXN_FIELDS,
 } from "@titan/kv-common";
 import { checkOptions, isBytes, reasonOf } from "@titan/platform";
 import {
@@ -244,7 +244,7 @@ export class MessageCodec<V, K extends Key> {
   }
 
   txn(request: TxnRequest<V>): Transaction {
-    checkOptions(request, TXN_FIELDS, "the request of txn()");
+    checkTxnFields(request, "the request of txn()");
     const { if: conditions = [], then = [], otherwise = [] } = request;
     const operation = (one: TxnOperation<V>) => ({ operation: this.#txnOperation(one) });
     const steps = {

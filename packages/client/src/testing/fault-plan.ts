@@ -1,6 +1,8 @@
 /** The failures and delays that a test has asked for. */
+import { checkOptions, type OptionNames } from "@titan/platform";
 import { CALLS, type ErrorReason, type QuorumReason } from "@titan/proto";
 import type { UnaryCalls } from "../gen/unary-calls.js";
+import { checkInteger } from "../model/options.js";
 import type { RpcFailure } from "../model/ports.js";
 import { disconnected, failureOf, Refusal } from "./refusal.js";
 
@@ -33,6 +35,25 @@ export interface QuorumTestFailure extends Omit<TestFailure, "reason"> {
   readonly reason: QuorumReason;
 }
 
+const OPTIONS: OptionNames<TestFailure> = {
+  method: true,
+  reason: true,
+  outcome: true,
+  times: true,
+};
+/** The calls of the contract that only nodes make, or that only carry other calls. */
+const OTHER_CALLS: readonly string[] = ["hello", "join", "pipeline", "watchMany"] satisfies Exclude<
+  keyof typeof CALLS,
+  TestMethod
+>[];
+const METHODS = Object.keys(CALLS).filter((name) => !OTHER_CALLS.includes(name));
+const OUTCOMES = ["applied", "not-applied", "unknown"];
+
+function checkChoice(given: string | undefined, choices: readonly string[], name: string): void {
+  if (given === undefined || choices.includes(given)) return;
+  throw new TypeError(`failNext() has no ${name} "${given}": use one of ${choices.join(", ")}`);
+}
+
 export function isWrite(method: TestMethod): boolean {
   return CALLS[method].kind !== "read" && CALLS[method].service !== "snapshot";
 }
@@ -49,7 +70,12 @@ export class FaultPlan {
   delayMs = 0;
 
   add(failure: TestFailure | QuorumTestFailure): void {
-    this.#planned.push({ failure, left: failure.times ?? 1 });
+    checkOptions(failure, OPTIONS, "failNext()");
+    const { method, outcome, times = 1 } = failure;
+    checkChoice(method, METHODS, "method");
+    checkChoice(outcome, OUTCOMES, "outcome");
+    if (times !== Number.POSITIVE_INFINITY) checkInteger(times, "times", 1);
+    this.#planned.push({ failure, left: times });
   }
 
   clear(): void {

@@ -62,7 +62,7 @@ export interface TestServer extends AsyncDisposable {
   advance(ms: number): Promise<void>;
   /**
    * Makes the next call or calls fail. Repeated requests queue up.
-   * @throws RangeError if `times` is below 1
+   * @throws TypeError for an unknown option, method or outcome; RangeError if `times` is below 1
    */
   failNext(failure?: TestFailure | QuorumTestFailure): void;
   /** Delays every answer, though not the effects of calls or the events of watches. 0 ends it. */
@@ -146,8 +146,6 @@ class MemoryServer implements TestServer {
   }
 
   failNext(failure: TestFailure | QuorumTestFailure = {}): void {
-    const { times = 1 } = failure;
-    if (times !== Number.POSITIVE_INFINITY) checkInteger(times, "times", 1);
     this.#state.faults.add(failure);
   }
 

@@ -237,6 +237,16 @@ describe("an injected failure", () => {
     await expect(async () => server.advance(0.5)).rejects.toThrow(RangeError);
   });
 
+  test.each([
+    [{ method: "set" }, 'has no method "set"'],
+    [{ method: "pipeline" }, 'has no method "pipeline"'],
+    [{ methd: "put" }, 'has no option "methd"'],
+    [{ outcome: "aplied" }, 'has no outcome "aplied"'],
+  ])("is refused as %j, and fails no call", async (failure, message) => {
+    expect(() => server.failNext(failure as never)).toThrow(message);
+    await server.client(ONCE).put("k", "1");
+  });
+
   test("affects an exactly-once write once, and the write is applied once", async () => {
     const once = server.client({ exactlyOnce: true });
     server.failNext({ method: "increment", outcome: "applied" });

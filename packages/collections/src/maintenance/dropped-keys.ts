@@ -26,13 +26,13 @@ export async function deleteDropped(
   { dropped }: StoredDefinition,
   options: CallOptions,
 ): Promise<void> {
-  const { store, layout } = context;
+  const { layout } = context;
   for (const id of dropped) {
     if (id === ENDED_CHECKS) await deleteEndedChecks(context, options);
     else {
       // No writer adds entries or markers, since the definition lacks the index.
       for (const start of [layout.indexPrefix(id), layout.markerPrefix(id)])
-        await retrying(() => store.deleteRange({ ...options, prefix: start + SEPARATOR }));
+        await deletePrefix(context, start + SEPARATOR, options);
     }
     await editDefinition(context, options, ({ stored: old }) =>
       old.dropped.includes(id) ? { ...old, dropped: old.dropped.filter((one) => one !== id) } : old,
@@ -46,11 +46,20 @@ export async function deleteDropped(
  * records are migrated.
  */
 export async function deleteCheckKeys(
-  { store, layout }: Context,
+  context: Context,
   id: string,
   options: CallOptions,
 ): Promise<void> {
-  await retrying(() => store.deleteRange({ ...options, prefix: layout.checkKey(id) }));
+  await deletePrefix(context, context.layout.checkKey(id), options);
+}
+
+/** Passes on only the limits: a program's options may have unset names, which a deletion refuses. */
+async function deletePrefix(
+  { store }: Context,
+  prefix: string,
+  { timeoutMs, signal }: CallOptions,
+): Promise<void> {
+  await retrying(() => store.deleteRange({ prefix, timeoutMs, signal }));
 }
 
 /**

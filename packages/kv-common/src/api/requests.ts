@@ -101,7 +101,7 @@ export type TxnOperation<W, Put = PutEntry<W>> =
   | { readonly type: "get"; readonly key: Key };
 
 export interface TxnRequest<W, Put = PutEntry<W>, Compare = TxnCompare<W>> {
-  /** The conditions. An empty list holds. */
+  /** The conditions. An empty list holds. An explicit `undefined` is refused. */
   readonly if?: readonly Compare[] | undefined;
   /** Done in order when all conditions hold. */
   readonly then?: readonly TxnOperation<W, Put>[] | undefined;

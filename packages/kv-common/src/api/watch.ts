@@ -4,7 +4,7 @@ import type { CallOptions, Key, RangeBounds, StoredEntry } from "./requests.js";
 
 /** Without a key, prefix or bound, a watch covers all keys. */
 export interface WatchOptions<Failure = Error> extends RangeBounds, CallOptions {
-  /** Watches only this key. It cannot be combined with a prefix or bound. */
+  /** Watches only this key. It cannot be `undefined`, or be combined with a prefix or bound. */
   readonly key?: Key | undefined;
   /** @deprecated Use `gte`. */
   readonly start?: Key | undefined;

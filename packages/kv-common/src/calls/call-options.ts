@@ -3,7 +3,7 @@
  * and passes the list to `checkOptions`, which refuses a misspelled option.
  */
 
-import type { OptionNames } from "@titan/platform";
+import { checkOptions, type OptionNames, refuseUnknownNames } from "@titan/platform";
 import type * as api from "../api/requests.js";
 import type { TransactionOptions } from "../api/transaction.js";
 import type { WatchOptions } from "../api/watch.js";
@@ -11,7 +11,7 @@ import type { WatchOptions } from "../api/watch.js";
 export const CALL_OPTIONS: OptionNames<api.CallOptions> = { timeoutMs: true, signal: true };
 export const BOUNDS = { prefix: true, gt: true, gte: true, lt: true, lte: true } as const;
 export const ORDERED_RANGE = { ...BOUNDS, reverse: true, limit: true } as const;
-export const TXN_FIELDS: OptionNames<api.TxnRequest<unknown>> = {
+const TXN_FIELDS: OptionNames<api.TxnRequest<unknown>> = {
   if: true,
   then: true,
   otherwise: true,
@@ -47,6 +47,27 @@ export const WATCH_OPTIONS: OptionNames<WatchOptions> = {
   ...KEY_WATCH_OPTIONS,
 };
 
+/** @throws TypeError for an unknown field, or an `if` that is present but `undefined` */
+export function checkTxnFields(request: { readonly if?: unknown }, call: string): void {
+  checkOptions(request, TXN_FIELDS, call);
+  if (request.if !== undefined || !("if" in request)) return;
+  throw new TypeError(
+    "if is undefined, so txn() would check nothing; give it a list of conditions, or leave it out",
+  );
+}
+
+/** @throws TypeError for an unknown option, or a `key` that is present but `undefined` */
+export function checkWatchOptions(
+  options: { readonly key?: unknown } | undefined,
+  known: object,
+): void {
+  checkOptions(options, known, "watch()");
+  if (!options || options.key !== undefined || !("key" in options)) return;
+  throw new TypeError(
+    "key is undefined, so watch() would report other keys too; give it a value, or leave it out",
+  );
+}
+
 export function toLimit({ limit = Number.POSITIVE_INFINITY }: api.OrderedRange): number {
   if (limit === Number.POSITIVE_INFINITY || (Number.isSafeInteger(limit) && limit >= 0))
     return limit;
@@ -64,14 +85,20 @@ const BOUND_NAMES = [...Object.keys(BOUNDS), "start", "end"];
 
 /**
  * Checks the range of a call that deletes. A variable that was never set must not widen it.
- * @throws TypeError if it has no bound, or one that is present but `undefined`
+ * @param known the names of all the call's options
+ * @throws TypeError if it has no bound, one that is present but `undefined`, or an unknown name
  */
-export function checkDeletedRange(range: api.RangeBounds | undefined, call: string): void {
+export function checkDeletedRange(
+  range: api.RangeBounds | undefined,
+  known: object,
+  call: string,
+): void {
   const given: Record<string, unknown> = Object(range);
   const names = BOUND_NAMES.filter((name) => name in given);
   if (names.every((name) => given[name] === undefined))
     throw new TypeError(`${call} needs prefix, gt, gte, lt or lte; { prefix: "" } means all keys`);
   refuseUnsetBounds(given, call);
+  refuseUnknownNames(given, known, call);
 }
 
 /** @throws TypeError for a bound that is present but `undefined` */

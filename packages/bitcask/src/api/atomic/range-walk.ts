@@ -46,9 +46,9 @@ export interface BoundedRange extends TextSpan {
   readonly reverse: boolean;
 }
 
-/** The range of a call that deletes. @throws TypeError without a bound, or for an undefined one */
-export function toBoundedRange(options: TakeOptions, call: string): BoundedRange {
-  checkDeletedRange(options, call);
+/** The range of a call that deletes. @throws TypeError as `checkDeletedRange` does */
+export function toBoundedRange(options: TakeOptions, known: object, call: string): BoundedRange {
+  checkDeletedRange(options, known, call);
   return toTextRange(options);
 }
 

@@ -45,7 +45,7 @@ export function decodesAs(view: ViewOptions): Decodes {
 /** @throws TypeError, RangeError */
 export function checkTake(options: TakeOptions): BoundedRange {
   checkCall(options, OPTIONS, "take()");
-  const range = toBoundedRange(options, "take()");
+  const range = toBoundedRange(options, OPTIONS, "take()");
   const { limit = 1, holdMs, waitMs = 0 } = options;
   if (!Number.isInteger(limit) || limit < 1 || limit > MAX_LIMIT) {
     throw new RangeError(`limit must be an integer from 1 to ${MAX_LIMIT}: ${limit}`);

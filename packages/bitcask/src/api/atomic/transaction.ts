@@ -7,9 +7,9 @@ import {
   type Condition,
   type ConditionContext,
   casCondition,
+  checkTxnFields,
   conditionTest,
   parseCondition,
-  TXN_FIELDS,
 } from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
 import { batchRecords, toList } from "../../engine/call-arguments.js";
@@ -88,7 +88,7 @@ export function toByteTxn<W>(
   coding: Coding<unknown, Key, W>,
   maxKeyBytes: number,
 ): ByteTxn {
-  checkOptions(request, TXN_FIELDS, "txn()");
+  checkTxnFields(request, "txn()");
   const conditions = Array.from(toList(request.if, "if")).flatMap((given) =>
     parseCondition(given, conditionContext(coding)).map((condition) => ({
       value: undefined,

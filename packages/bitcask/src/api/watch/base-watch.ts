@@ -1,5 +1,6 @@
 /** Turns the stored entries and the changes of a subscription into events. */
-import { type Clock, checkOptions, guardListener } from "@titan/platform";
+import { checkWatchOptions } from "@titan/kv-common";
+import { type Clock, guardListener } from "@titan/platform";
 import type { StoredChange, Subscription } from "../../engine/watch-feed.js";
 import type { Coding } from "../../model/coding.js";
 import type { Key } from "../../model/entries.js";
@@ -34,7 +35,7 @@ export abstract class BaseWatch<V, K extends Key> implements Watch<Event<V, K>> 
   #hasReturned = false;
 
   constructor(clock: Clock, coding: Coding<V, K, never>, options: WatchOptions | undefined) {
-    checkOptions(options, OPTIONS, "watch()");
+    checkWatchOptions(options, OPTIONS);
     this.#clock = clock;
     this.#coding = coding;
     this.#events = this.run({ ...options });

@@ -5,6 +5,7 @@
 
 import {
   type Change,
+  checkWatchOptions,
   listEntries,
   ORIGIN,
   type Origin,
@@ -347,7 +348,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   ): Watch<WatchEvent<V, K>>;
   watch(options?: WatchOptions): Watch<WatchEvent<V, K> | KeyWatchEvent<K>>;
   watch(options: WatchOptions = {}): Watch<KeyWatchEvent<K> | WatchEvent<V, K>> {
-    checkOptions(options, WATCH_OPTIONS, "watch()");
+    checkWatchOptions(options, WATCH_OPTIONS);
     return new EventWatch<V, K>(this.shared, options ?? {});
   }
 

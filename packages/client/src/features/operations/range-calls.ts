@@ -151,7 +151,7 @@ export async function count(view: RangeSource, given?: CountOptions): Promise<nu
 
 export async function deleteRange(view: View, options: DeleteRangeOptions): Promise<number> {
   checkOptions(options, DELETE_RANGE_OPTIONS, "deleteRange()");
-  checkDeletedRange(options, "deleteRange()");
+  checkDeletedRange(options, DELETE_RANGE_OPTIONS, "deleteRange()");
   const { caller, keyspace } = view;
   const range = toKeyRange(options);
   if (range === undefined) {

@@ -30,7 +30,7 @@ export async function take<V, K extends Key>(
   given: TakeOptions,
 ): Promise<Entry<V, K>[]> {
   checkOptions(given, TAKE_OPTIONS, "take()");
-  checkDeletedRange(given, "take()");
+  checkDeletedRange(given, TAKE_OPTIONS, "take()");
   // The caller may reuse its object while this call waits. Options may also be inherited.
   const names = Object.keys(TAKE_OPTIONS) as (keyof TakeOptions)[];
   const options: TakeOptions = Object.fromEntries(names.map((name) => [name, given?.[name]]));

@@ -25,7 +25,7 @@ import type { FindPending } from "./pending-entries.js";
 const NOT_ASCII = /[^ -~]/;
 export const BOUNDS = ["gt", "gte", "lt", "lte", "startsWith"] as const;
 const RANGE_OPTIONS = { ...RECORD_OPTIONS, ...ORDERED_RANGE, startsWith: true };
-const OPTIONS = {
+export const QUERY_OPTIONS = {
   ...RANGE_OPTIONS,
   cursor: true,
   filter: true,
@@ -39,7 +39,7 @@ const INFINITE = new Map<unknown, string>([
 /** The parts of all dates, which begin with a digit. Other strings, such as "never", are no dates. */
 const DATES = { from: "#s:0", to: "#s::" };
 
-export type AnyQuery = { readonly [Name in keyof typeof OPTIONS]?: unknown };
+export type AnyQuery = { readonly [Name in keyof typeof QUERY_OPTIONS]?: unknown };
 
 /** What a query reads: an index, or the records by primary key. */
 export interface QueryTarget {
@@ -112,7 +112,7 @@ export function planQuery(
   given: AnyQuery | undefined,
   call: string,
 ): QueryPlan {
-  checkOptions(given, call === "live()" ? RANGE_OPTIONS : OPTIONS, call);
+  checkOptions(given, call === "live()" ? RANGE_OPTIONS : QUERY_OPTIONS, call);
   if (Array.isArray(given)) throw new TypeError(`${call} takes an object, such as { prefix: [] }`);
   const query = inStoredForm(target, given ?? {});
   const {

@@ -1,5 +1,10 @@
-import { KEY_WATCH_OPTIONS, type Watch, type WatchEvent } from "@titan/kv-common";
-import { checkOptions, type OptionNames } from "@titan/platform";
+import {
+  checkWatchOptions,
+  KEY_WATCH_OPTIONS,
+  type Watch,
+  type WatchEvent,
+} from "@titan/kv-common";
+import type { OptionNames } from "@titan/platform";
 import { ABSENT_PART, SEPARATOR } from "../../format/key-values.js";
 import { keyOf } from "../../format/layout.js";
 import type { CollectionEvent, CollectionWatchOptions } from "../../model/api.js";
@@ -23,7 +28,7 @@ export function watchRecords(
   context: Context,
   options?: CollectionWatchOptions<unknown>,
 ): Watch<Event> {
-  checkOptions(options, OPTIONS, "watch()");
+  checkWatchOptions(options, OPTIONS);
   const { key, ...rest } = options ?? {};
   const { store, layout } = context;
   const { recordPrefix } = layout;
