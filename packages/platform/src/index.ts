@@ -47,6 +47,7 @@ export {
   type OptionNames,
   refuseUnknownNames,
   unknownOption,
+  unsupportedOptionCheck,
 } from "./option-names.js";
 export { NEAR_MS, PageGrowth } from "./page-growth.js";
 export type {

@@ -24,6 +24,8 @@ const SYNONYMS: readonly (readonly string[])[] = [
     "maxAge",
     "lifetime",
     "expiresAt",
+    "expiration",
+    "expirationTtl",
   ],
   ["gte", "start", "gt", "from", "min", "begin", "after", "startKey"],
   ["lt", "end", "lte", "to", "max", "stop", "until", "before", "endKey"],
@@ -33,7 +35,7 @@ const SYNONYMS: readonly (readonly string[])[] = [
   ["timeoutMs", "timeout", "deadline", "deadlineMs", "callTimeout"],
   ["endpoints", "endpoint", "hosts", "host", "servers", "nodes", "url", "address"],
   ["sync", "fsync", "durable", "flush"],
-  ["encryption", "encryptionKey"],
+  ["encryption", "encryptionKey", "encryptionKeys", "encrypt", "encrypted"],
 ];
 
 /**
@@ -86,6 +88,30 @@ export function misnamedOptionCheck(known: object, call: string): (given: object
     for (const name in given) {
       if (name in known || (given as Record<string, unknown>)[name] === undefined) continue;
       if (folded.has(name.toLowerCase())) throw unknownOption(name, known, call);
+    }
+  };
+}
+
+/**
+ * Like `misnamedOptionCheck`, for options that the call lacks, or has in another unit.
+ * @param advice for each such option, what to do instead. It covers the option's synonyms too.
+ * @param supported the one of those names that the call does take
+ */
+export function unsupportedOptionCheck(
+  call: string,
+  advice: Readonly<Record<string, string>>,
+  supported?: string,
+): (given: object | undefined) => void {
+  const folded = new Map<string, string>();
+  for (const [option, text] of Object.entries(advice)) {
+    const names = SYNONYMS.find((list) => list.includes(option)) ?? [option];
+    for (const name of names) folded.set(name.toLowerCase(), text);
+  }
+  return (given) => {
+    for (const name in given) {
+      if (name === supported || (given as Record<string, unknown>)[name] === undefined) continue;
+      const text = folded.get(name.toLowerCase());
+      if (text !== undefined) throw new TypeError(`${call} has no option "${name}": ${text}`);
     }
   };
 }

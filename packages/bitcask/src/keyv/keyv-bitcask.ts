@@ -4,12 +4,12 @@
  */
 
 import { EventEmitter } from "node:events";
-import { continuingScan, type RawEntry } from "@titan/kv-common";
-import { KeyvNamespaces, toPut } from "@titan/kv-common/keyv";
+import { Clears, continuingScan, type RawEntry } from "@titan/kv-common";
+import { checkEntry, KeyvNamespaces, toPut } from "@titan/kv-common/keyv";
 import { reasonOf } from "@titan/platform";
 import { pinDirectory } from "../api/adapter-directory.js";
 import type { Bitcask } from "../api/bitcask.js";
-import { Clears, deleteKeys } from "../api/delete-keys.js";
+import { deleteKeys } from "../api/delete-keys.js";
 import { toArray } from "../engine/call-arguments.js";
 import { forDeletion } from "../engine/read/scan-range.js";
 import { partlyDeleted } from "../engine/write/range-deletion.js";
@@ -21,7 +21,7 @@ import type { SharedBytes } from "../shared/api/signatures.js";
 import { openShared } from "../shared/open-shared.js";
 import type { SharedOptions } from "../shared/settings.js";
 import { type Access, AdaptedStore, type AnyStore } from "./adapted-store.js";
-import { acquireStore, releaseStore, type SharedStore } from "./shared-stores.js";
+import { acquireStore, DirectoryUser, releaseStore } from "./shared-stores.js";
 
 /** One entry of {@link KeyvBitcask.setMany}. */
 export interface KeyvBitcaskEntry {
@@ -64,7 +64,7 @@ export class KeyvBitcask extends EventEmitter {
   /**
    * States that the store holds nothing but this adapter's entries, so that `clear()` and
    * `iterator()` may cover all keys if Keyv has no namespace. @default only in a directory that
-   * this adapter alone has open, without `shared`
+   * this adapter alone uses, without `shared`
    */
   declare ownsAllKeys?: boolean | undefined;
   readonly #namespaces = new KeyvNamespaces(this);
@@ -72,7 +72,7 @@ export class KeyvBitcask extends EventEmitter {
   readonly #directory: string;
   #release: (() => Promise<void>) | undefined;
   #released: Promise<void> | undefined;
-  #acquired: SharedStore | undefined;
+  readonly #user: DirectoryUser | undefined;
   #store: AdaptedStore | undefined;
   readonly #clears = new Clears();
   #isDisconnected = false;
@@ -107,6 +107,8 @@ export class KeyvBitcask extends EventEmitter {
       this.#store = new AdaptedStore(Promise.resolve(store), "isRaw" in store);
     this.opts = { url: typeof store === "string" ? store : store.directory, dialect: "sqlite" };
     this.#directory = typeof store === "string" ? pinDirectory(store, options) : store.directory;
+    this.#user =
+      typeof store === "string" ? new DirectoryUser(this.#directory, options) : undefined;
   }
 
   /**
@@ -158,6 +160,7 @@ export class KeyvBitcask extends EventEmitter {
    */
   async setMany(entries: readonly KeyvBitcaskEntry[]): Promise<boolean[]> {
     const list = toArray(entries, "setMany()", "entries");
+    for (const entry of list) checkEntry(entry);
     const stored = list.map((entry) => ({
       ...entry,
       key: this.#namespaces.storedKey(entry.key),
@@ -226,7 +229,8 @@ export class KeyvBitcask extends EventEmitter {
   }
 
   /**
-   * Removes the keys that the namespace has at the call; without a namespace, all keys.
+   * Removes the keys that the namespace has at the call; without a namespace, all keys. It
+   * leaves out collections and queues.
    * @throws TypeError if Keyv instances with different namespaces share this adapter, or without a
    *   namespace unless {@link KeyvBitcask.ownsAllKeys}
    */
@@ -235,14 +239,14 @@ export class KeyvBitcask extends EventEmitter {
     await this.#clears.run(async () => {
       const known = this.#namespaces.knownLegacyKeys();
       const access = await this.#opened(known);
-      this.#namespaces.assertOwns(scope, this.#acquired?.users === 1);
+      this.#namespaces.assertOwns(scope, this.#hasStoreToItself);
       const { store } = access;
       const { maxBatchBytes } = this.#options ?? {};
       const legacy = known.filter((key) => this.#legacyValue(access, key) !== undefined);
       const scan = continuingScan<Uint8Array>((gt) =>
         store.keys(forDeletion({ prefix: scope.prefix, gt })),
       );
-      const scoped = scope.filter(scan);
+      const scoped = scope.filter(scan, (key) => store.get(key));
       async function* keys(): AsyncGenerator<Uint8Array, void> {
         yield* scoped;
         for (const key of legacy) yield Buffer.from(key);
@@ -261,11 +265,12 @@ export class KeyvBitcask extends EventEmitter {
     const scope = this.#namespaces.scope(namespace);
     const legacy = new Set(this.#namespaces.knownLegacyKeys());
     const { store } = await this.#opened();
-    this.#namespaces.assertOwns(scope, this.#acquired?.users === 1);
+    this.#namespaces.assertOwns(scope, this.#hasStoreToItself);
     const entries = continuingScan<RawEntry>((last) =>
       store.entries({ prefix: scope.prefix, gt: last?.key }),
     );
-    for await (const [key, entry] of scope.name(entries, (one) => one.key)) {
+    const read = (key: Uint8Array) => store.get(key);
+    for await (const [key, entry] of scope.name(entries, (one) => one.key, read)) {
       if (key === undefined) continue;
       legacy.delete(key);
       yield [key, asBuffer(entry.value).toString("utf8")];
@@ -280,10 +285,15 @@ export class KeyvBitcask extends EventEmitter {
   async disconnect(): Promise<void> {
     if (this.#clears.pending) await this.#clears.pending;
     this.#isDisconnected = true;
+    this.#user?.leave();
     // Calls that are waiting for the store go first.
     await this.#store?.access([]);
     this.#released ??= this.#release?.();
     await this.#released;
+  }
+
+  get #hasStoreToItself(): boolean {
+    return this.#options?.shared !== true && this.#user?.isAlone === true;
   }
 
   async #read(access: Access, key: string): Promise<string | undefined> {
@@ -324,7 +334,6 @@ export class KeyvBitcask extends EventEmitter {
       }
       const acquired = acquireStore(this.#directory, options);
       const store = await acquired.store;
-      this.#acquired = acquired;
       this.#release = () => releaseStore(acquired);
       return store;
     } catch (error) {

@@ -19,6 +19,31 @@ export interface SharedStore {
 
 const stores = new Set<SharedStore>();
 
+/** The adapters that were made with a directory, whether or not they have opened it yet. */
+const directoryUsers = new Set<DirectoryUser>();
+
+/** Counts an adapter as a user of its directory, from its construction until `leave`. */
+export class DirectoryUser {
+  readonly #path: string;
+  readonly #fileSystem: object | undefined;
+
+  constructor(directory: string, options?: Pick<BitcaskOptions, "ports">) {
+    this.#path = resolve(directory);
+    this.#fileSystem = options?.ports?.fileSystem;
+    if (directory !== MEMORY) directoryUsers.add(this);
+  }
+
+  get isAlone(): boolean {
+    const isRival = (other: DirectoryUser): boolean =>
+      other !== this && other.#path === this.#path && other.#fileSystem === this.#fileSystem;
+    return ![...directoryUsers].some(isRival);
+  }
+
+  leave(): void {
+    directoryUsers.delete(this);
+  }
+}
+
 /** Each call needs one {@link releaseStore}, unless the store fails to open. */
 export function acquireStore(directory: string, options: BitcaskOptions = {}): SharedStore {
   const path = directory === MEMORY ? Symbol() : resolve(directory);

@@ -1,4 +1,4 @@
-import { refuseUnsetBounds } from "@titan/kv-common";
+import { Clears } from "@titan/kv-common";
 import {
   type AbstractChainedBatch,
   type AbstractClearOptions,
@@ -7,7 +7,7 @@ import {
 import { pinDirectory } from "../api/adapter-directory.js";
 import { toTextRange } from "../api/atomic/range-walk.js";
 import { Bitcask } from "../api/bitcask.js";
-import { Clears, deleteKeys } from "../api/delete-keys.js";
+import { deleteKeys } from "../api/delete-keys.js";
 import type { MergeResult } from "../engine/merge/merge-runner.js";
 import { MEMORY } from "../engine/open/directory.js";
 import { forDeletion } from "../engine/read/scan-range.js";
@@ -29,12 +29,14 @@ import {
 } from "./iterators.js";
 import { BitcaskLevelError, toLevelError } from "./level-error.js";
 import {
-  assertNoOtherExpiry,
+  assertNoneIgnored,
   type BitcaskLevelBatchOperation,
   type BitcaskLevelBatchOptions,
   type BitcaskLevelDelOptions,
   type BitcaskLevelPutOptions,
   type ClassicOptions,
+  checkClearOptions,
+  checkSublevelOptions,
   type LevelRange,
   toPutOptions,
   toScanOptions,
@@ -165,12 +167,21 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
     ...args: [] | [Array<BitcaskLevelBatchOperation<this, KDefault, VDefault>>, object?]
   ): Promise<void> | AbstractChainedBatch<this, KDefault, VDefault> {
     // The number of arguments matters to abstract-level, even when they are undefined.
-    return args.length === 0 ? super.batch() : super.batch(args[0], args[1] ?? {});
+    if (args.length === 0) return super.batch();
+    const [operations, options] = args;
+    const { ttlMs, ...others }: BitcaskLevelBatchOptions<KDefault, VDefault> = options ?? {};
+    if (ttlMs === undefined || !Array.isArray(operations))
+      return super.batch(operations, options ?? {});
+    // abstract-level would let an operation's `ttlMs: undefined` override the batch's.
+    return super.batch(
+      operations.map((operation) => withExpiry(operation, ttlMs)),
+      others,
+    );
   }
 
-  /** @throws TypeError for a bound that is `undefined`, which most encodings turn into a key */
+  /** @throws TypeError for options that would remove more keys than they say */
   override async clear<K = KDefault>(options?: AbstractClearOptions<K>): Promise<void> {
-    refuseUnsetBounds(options, "clear()");
+    checkClearOptions(options);
     return super.clear(options ?? {});
   }
 
@@ -267,6 +278,7 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   }
 
   protected _sublevel(name: string, options?: object): object {
+    checkSublevelOptions(options);
     return new Sublevel(this, name, options);
   }
 
@@ -290,9 +302,12 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   }
 
   protected _batch(operations: readonly LevelOperation[], options: WriteRequest): Promise<void> {
-    return this.#write(operations, (store) =>
-      store.batch(operations.map(toBatchOperation), { sync: toSyncMode(options.sync) }),
-    );
+    return this.#write(operations, (store) => {
+      // A chained batch does not copy the options of `write()` into its operations.
+      if (operations.some(({ type }) => type === "put")) assertNoneIgnored(options);
+      const batch = operations.map((one) => toBatchOperation(withExpiry(one, options.ttlMs)));
+      return store.batch(batch, { sync: toSyncMode(options.sync) });
+    });
   }
 
   protected async _clear(options: ClearRequest): Promise<void> {
@@ -384,10 +399,16 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   }
 }
 
+/** Gives an operation the expiry of its batch, unless it has its own. */
+function withExpiry<Operation>(operation: Operation, ttlMs: unknown): Operation {
+  if (ttlMs === undefined || Object(operation).ttlMs !== undefined) return operation;
+  return { ...operation, ttlMs };
+}
+
 function toBatchOperation(operation: LevelOperation): BatchOperation {
   const key = toStoredKey(operation.key);
   if (operation.type === "del") return { type: "delete", key };
-  assertNoOtherExpiry(operation);
+  assertNoneIgnored(operation);
   return { type: "put", key, value: operation.value, ttlMs: operation.ttlMs as number | undefined };
 }
 

@@ -1,5 +1,6 @@
 /** The options that the Level adapter adds to those of abstract-level. */
-import { misnamedOptionCheck, unknownOption } from "@titan/platform";
+import { refuseUnsetBounds } from "@titan/kv-common";
+import { misnamedOptionCheck, unknownOption, unsupportedOptionCheck } from "@titan/platform";
 import type {
   AbstractBatchDelOperation,
   AbstractBatchOptions,
@@ -87,15 +88,25 @@ export function toSyncMode(sync: unknown): SyncMode | undefined {
  *   that the key never expires
  */
 export function toPutOptions(options: { sync?: unknown; ttlMs?: unknown }): PutOptions | undefined {
-  assertNoOtherExpiry(options);
+  assertNoneIgnored(options);
   if (options.sync === undefined && options.ttlMs === undefined) return undefined;
   return { sync: toSyncMode(options.sync), ttlMs: options.ttlMs as number | undefined };
 }
 
-/** @throws TypeError for a misnamed expiry option */
-export const assertNoOtherExpiry: (options: object) => void = misnamedOptionCheck(
-  { ttlMs: true },
+const EXPIRY_ADVICE = "give ttlMs to each put() or batch()";
+const ENCRYPTION_ADVICE = "give encryption to the constructor of the database";
+
+/** @throws TypeError for a put's misnamed expiry, or for its own encryption */
+export const assertNoneIgnored: (options: object) => void = unsupportedOptionCheck(
   "put()",
+  { ttlMs: "use ttlMs, in milliseconds", encryption: ENCRYPTION_ADVICE },
+  "ttlMs",
+);
+
+/** @throws TypeError for an expiry or encryption, which a sublevel would ignore */
+export const checkSublevelOptions: (options: object | undefined) => void = unsupportedOptionCheck(
+  "a sublevel",
+  { ttlMs: EXPIRY_ADVICE, encryption: ENCRYPTION_ADVICE },
 );
 
 /**
@@ -105,14 +116,16 @@ export const assertNoOtherExpiry: (options: object) => void = misnamedOptionChec
 const { createIfMissing: _, ordered: __, ...PASSED_ON } = STORE_OPTIONS;
 
 const assertNoneMisnamed = misnamedOptionCheck(PASSED_ON, "a database");
+const assertNoExpiry = unsupportedOptionCheck("a database", { ttlMs: EXPIRY_ADVICE });
 
 /**
  * Selects the store's options, which the store then validates. Unknown options are ignored, as
  * abstract-level requires, since they may be meant for a hook.
- * @throws TypeError for a store option under a wrong name
+ * @throws TypeError for a store option under a wrong name, or for an expiry
  */
 export function toStoreOptions(options: Readonly<Record<string, unknown>>): BitcaskOptions {
   assertNoneMisnamed(options);
+  assertNoExpiry(options);
   // Hooks may have an option `index` of their own.
   const known = Object.entries({ ...options, ...fromClassicOptions(options) }).filter(
     ([name, value]) => name in PASSED_ON && (name !== "index" || typeof value === "string"),
@@ -143,6 +156,46 @@ export type LevelRange = Pick<ScanOptions, "gt" | "gte" | "lt" | "lte" | "revers
 
 const BOUNDS = { gt: true, gte: true, lt: true, lte: true };
 const assertNoOtherBounds = misnamedOptionCheck(BOUNDS, "a range");
+
+const CLEAR_OPTIONS = { ...BOUNDS, limit: true, reverse: true };
+const assertNoMisnamedRange = misnamedOptionCheck(CLEAR_OPTIONS, "clear()");
+const assertNoOtherSelection = unsupportedOptionCheck("clear()", {
+  prefix: "use gte and lt, or a sublevel",
+  range: "pass gte and lt directly",
+  key: "use del()",
+});
+
+/**
+ * abstract-level drops what it does not understand, which leaves a wider range. Other unknown options
+ * are allowed, since they may be meant for a listener or a wrapper.
+ * @throws TypeError for options with which `clear()` would remove more keys than they say
+ */
+export function checkClearOptions(options: unknown): void {
+  if (options === undefined) return;
+  if (Object.prototype.toString.call(options) !== "[object Object]")
+    throw new TypeError("the options of clear() must be an object, such as { gte, lt }");
+  const given = options as Record<string, unknown>;
+  refuseUnsetBounds(given, "clear()");
+  assertNoMisnamedRange(given);
+  assertNoOtherSelection(given);
+  // A boolean `keys` is an iterator's option, and programs use one object for both calls.
+  if (typeof (given["keys"] ?? true) !== "boolean")
+    throw new TypeError('clear() has no option "keys": use batch() to delete a list of keys');
+  for (const name of Object.keys(CLEAR_OPTIONS)) {
+    if (name in given && !Object.hasOwn(given, name))
+      throw new TypeError(`clear() would ignore the inherited ${name}; pass a plain object`);
+    if (name in BOUNDS && given[name] === null)
+      throw new TypeError(`${name} of clear() is null; give it a key, or leave it out`);
+  }
+  if ("limit" in given && !isLimit(given["limit"]))
+    throw new TypeError("limit of clear() must be a number of keys; leave it out to remove all");
+}
+
+/** In abstract-level, `null`, `Infinity` and -1 stand for no limit. */
+function isLimit(limit: unknown): boolean {
+  if (limit === null || limit === Number.POSITIVE_INFINITY) return true;
+  return Number.isInteger(limit) && (limit as number) >= -1;
+}
 
 /**
  * Converts a Level range to scan options on stored keys.

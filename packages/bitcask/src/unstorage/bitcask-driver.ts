@@ -7,8 +7,9 @@ import {
   driverMethods,
 } from "@titan/kv-common/unstorage";
 import { pinDirectory } from "../api/adapter-directory.js";
-import { acquireStore, releaseStore } from "../keyv/shared-stores.js";
-import { notApplied } from "../model/errors.js";
+import { partlyDeleted } from "../engine/write/range-deletion.js";
+import { acquireStore, DirectoryUser, releaseStore } from "../keyv/shared-stores.js";
+import { isBitcaskError, notApplied } from "../model/errors.js";
 import { openShared } from "../shared/open-shared.js";
 
 export interface BitcaskDriverOptions extends DriverOptions {
@@ -47,15 +48,20 @@ export function bitcaskDriver(options: BitcaskDriverOptions): BitcaskDriver {
   const methods =
     typeof store === "string"
       ? openedOnUse(store, options)
-      : driverMethods(store.view(TEXT), options);
+      : driverMethods(store.view(TEXT), options, partlyDone);
   return { ...methods, name: "bitcask", options, flags: { ttl: true } };
+}
+
+function partlyDone(error: unknown): unknown {
+  return isBitcaskError(error) ? partlyDeleted(error) : error;
 }
 
 function openedOnUse(path: string, options: BitcaskDriverOptions): DriverMethods {
   const directory = pinDirectory(path);
   let opened: Promise<DriverMethods> | undefined;
   let release: (() => Promise<void>) | undefined;
-  let hasStoreToItself = (): boolean => false;
+  const user = new DirectoryUser(directory);
+  const hasStoreToItself = (): boolean => options.shared !== true && user.isAlone;
   let disposed: Promise<void> | undefined;
   const openStore = async (): Promise<AnyStore> => {
     if (options.shared === true) {
@@ -66,14 +72,13 @@ function openedOnUse(path: string, options: BitcaskDriverOptions): DriverMethods
     const acquired = acquireStore(directory);
     const store = await acquired.store;
     release = () => releaseStore(acquired);
-    hasStoreToItself = () => acquired.users === 1;
     return store;
   };
   const open = async (): Promise<DriverMethods> => {
     const opening = openStore();
     // After a failure the next call tries again, since a lock may be gone by then.
     opening.catch(() => (opened = undefined));
-    return driverMethods((await opening).view(TEXT), options, hasStoreToItself);
+    return driverMethods((await opening).view(TEXT), options, partlyDone, hasStoreToItself);
   };
   const call =
     (name: keyof DriverMethods) =>
@@ -83,6 +88,7 @@ function openedOnUse(path: string, options: BitcaskDriverOptions): DriverMethods
     };
   const dispose = async (): Promise<void> => {
     await (await opened?.catch(() => undefined))?.dispose();
+    user.leave();
     await release?.();
   };
   return {

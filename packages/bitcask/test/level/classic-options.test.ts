@@ -1,6 +1,7 @@
 /** What libraries that were written for classic-level pass and expect. */
 import { expect, test, vi } from "vitest";
 import { Bitcask } from "../../src/index.js";
+import { BitcaskLevel } from "../../src/level/index.js";
 import { LevelFixture } from "./memory-level.js";
 
 const level = (options: object = {}) => new LevelFixture().create(options);
@@ -77,6 +78,72 @@ test.each(["gt", "gte", "lt", "lte"])(
       await expect(one.clear({ [name]: undefined })).rejects.toThrow(`${name} is undefined`);
     }
     expect(await db.keys().all()).toHaveLength(3);
+  },
+);
+
+test.each<unknown>(
+  [
+    "b",
+    ["b"],
+    null,
+    Buffer.from("b"),
+    { startsWith: "b" },
+    { keys: ["b"] },
+    { key: "b" },
+    { range: { gte: "x" } },
+    { count: 1 },
+    { lt: null },
+    { limit: "1" },
+    { limit: undefined },
+    { limit: Number.NaN },
+    { limit: 1.5 },
+    { limit: -2 },
+    Object.create({ gte: "x" }),
+  ].map((options) => [options]),
+)("clear refuses %o, also in sublevels", async (options) => {
+  await using db = level();
+  for (const one of [db, db.sublevel("a"), db.sublevel("a").sublevel("b")]) {
+    await one.put("k", "1");
+    await expect(one.clear(options as object)).rejects.toThrow(TypeError);
+  }
+  expect(await db.keys().all()).toHaveLength(3);
+});
+
+test("a batch's ttlMs covers each put without its own, also in sublevels", async () => {
+  await using db = new BitcaskLevel(":memory:");
+  const expiry: object = { ttlMs: 1 };
+  for (const one of [db, db.sublevel("s") as unknown as typeof db]) {
+    await one.open();
+    await one
+      .batch()
+      .put("a", "1")
+      .put("own", "1", { ttlMs: 600_000 } as object)
+      .write(expiry);
+    await one.batch([{ type: "put", key: "b", value: "1", ttlMs: undefined }], expiry);
+    await expect(
+      one
+        .batch()
+        .put("c", "1")
+        .write({ ttl: 1 } as object),
+    ).rejects.toThrow("use ttlMs");
+  }
+  await expect.poll(() => db.keys().all(), { timeout: 20_000 }).toEqual(["!s!own", "own"]);
+});
+
+test("an array batch's ttlMs does not cover the puts that a hook adds", async () => {
+  await using db = new BitcaskLevel(":memory:");
+  db.hooks.prewrite.add((_, batch) => batch.add({ type: "put", key: "log", value: "1" }));
+  await db.batch([{ type: "put", key: "a", value: "1" }], { ttlMs: 1 });
+  await expect.poll(() => db.keys().all(), { timeout: 20_000 }).toEqual(["log"]);
+});
+
+test.each<object>([{ ttlMs: 5 }, { ttl: 5 }, { encrypt: {} }])(
+  "a database and a sublevel refuse %o, which they would ignore",
+  async (options) => {
+    await expect(level(options).open()).rejects.toMatchObject({ cause: { name: "TypeError" } });
+    await using db = level();
+    expect(() => db.sublevel("a", options)).toThrow(TypeError);
+    await expect(db.put("k", "1", { encryption: {} } as object)).rejects.toThrow("constructor");
   },
 );
 

@@ -8,7 +8,7 @@
  * both.
  */
 import { EventEmitter } from "node:events";
-import { KeyvNamespaces, toPut } from "@titan/kv-common/keyv";
+import { checkEntry, KeyvNamespaces, toPut } from "@titan/kv-common/keyv";
 import { deleteEach, partlyDone } from "../call/many.js";
 import type { TitanClient as Api } from "../features/client/api.js";
 import { clearRanges } from "../features/client/clear-range.js";
@@ -69,6 +69,8 @@ export class KeyvTitan extends EventEmitter {
   private readonly namespaces = new KeyvNamespaces(this);
   private readonly ownsClient: boolean;
   private storedMarker: string | undefined;
+  private readonly readBytes = (key: Uint8Array): Promise<Uint8Array | undefined> =>
+    this.client.view({ values: "bytes" }).get(key);
 
   /**
    * @param client a client, which the caller closes, or the options for one that `disconnect`
@@ -129,7 +131,10 @@ export class KeyvTitan extends EventEmitter {
 
   /** Writes the entries, which may be on different shards, not atomically. A key's last entry wins. */
   async setMany(entries: readonly KeyvTitanEntry[]): Promise<boolean[]> {
-    entries = mapList(entries, "entries", ({ key, value, ttl }) => ({ key, value, ttl }));
+    entries = mapList(entries, "entries", (entry) => {
+      checkEntry(entry);
+      return { key: entry.key, value: entry.value, ttl: entry.ttl };
+    });
     const latest = new Map(entries.map((entry) => [entry.key, entry]));
     const puts: (PutEntry<string> & { key: string })[] = [];
     const expired: string[] = [];
@@ -173,7 +178,8 @@ export class KeyvTitan extends EventEmitter {
   }
 
   /**
-   * Removes the keys that a scan finds in the namespace, or all keys if there is none.
+   * Removes the keys that a scan finds in the namespace, or all keys if there is none. It
+   * leaves out collections and queues.
    * @throws TypeError if Keyv instances with different namespaces share this adapter, or without a
    *   namespace unless {@link KeyvTitan.ownsAllKeys}
    */
@@ -183,7 +189,7 @@ export class KeyvTitan extends EventEmitter {
     const keys = this.client.view({ keys: "bytes" }).keys({ prefix: scope.prefix });
     const ranges: { gte: Uint8Array; lte: Uint8Array }[] = [];
     let range: (typeof ranges)[number] | undefined;
-    for await (const [name, key] of scope.name(keys, (one) => one)) {
+    for await (const [name, key] of scope.name(keys, (one) => one, this.readBytes)) {
       if (name === undefined) range = undefined;
       else if (range === undefined) ranges.push((range = { gte: key, lte: key }));
       else range.lte = key;
@@ -204,7 +210,7 @@ export class KeyvTitan extends EventEmitter {
     this.namespaces.assertOwns(scope, false);
     const legacy = new Set(this.namespaces.knownLegacyKeys());
     const entries = this.client.view({ keys: "string" }).entries({ prefix: scope.prefix });
-    for await (const [key, entry] of scope.name(entries, (one) => one.key)) {
+    for await (const [key, entry] of scope.name(entries, (one) => one.key, this.readBytes)) {
       if (key === undefined) continue;
       legacy.delete(key);
       yield [key, entry.value];

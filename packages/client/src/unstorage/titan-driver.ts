@@ -6,11 +6,10 @@ import {
   type DriverMethods,
   type DriverOptions,
   driverMethods,
-  ownedPrefix,
 } from "@titan/kv-common/unstorage";
 import { HIDDEN, hideProperties } from "@titan/platform/secrets";
+import { partlyDone } from "../call/many.js";
 import type { TitanClient as Api } from "../features/client/api.js";
-import { clearRanges } from "../features/client/clear-range.js";
 import type { ClientOptions } from "../model/options.js";
 import { TitanClient } from "../titan-client.js";
 
@@ -63,15 +62,13 @@ export function titanDriver(options: AnyOptions = {}): PortableDriver {
     throw new TypeError("titanDriver() takes a client or a store, not both");
   const { store, client = store ?? {} } = options;
   const text = textOf(client);
-  const methods = driverMethods(text, options);
+  const methods = driverMethods(text, options, partlyDone);
   const driver: PortableDriver = {
     ...methods,
     name: "titan",
     options,
     flags: { ttl: true },
     getInstance: () => text,
-    clear: async (below = "") =>
-      clearRanges(text, [{ prefix: ownedPrefix(options, below, false) }]),
     async dispose() {
       await methods.dispose();
       if (!("withValues" in client || "view" in client)) await text.close();

@@ -10,7 +10,8 @@
  */
 
 import type { EventEmitter } from "node:events";
-import { escapeControls } from "@titan/platform";
+import { escapeControls, unsupportedOptionCheck } from "@titan/platform";
+import { ManagedKeys, type ReadBytes } from "./managed-keys.js";
 
 /**
  * Joins the namespace and a key that Keyv did not prefix, as in `users:~keyv~:7`. Iteration
@@ -198,13 +199,15 @@ export class Scope {
 
   /**
    * Pairs each entry with the key by which Keyv knows it. A marker, or an entry of a nested
-   * namespace, is paired with `undefined`.
+   * namespace, a collection or a queue, is paired with `undefined`.
    * @param entries the stored entries that have the scope's prefix, in key order
    */
   async *name<Entry>(
     entries: AsyncIterable<Entry>,
     keyOf: (entry: Entry) => Uint8Array | string,
+    read: ReadBytes,
   ): AsyncGenerator<[string | undefined, Entry], void> {
+    const managed = new ManagedKeys(read);
     /**
      * The last two outermost nested namespaces whose markers the scan has seen. Earlier ones need
      * not be kept, because the scan has passed all their keys.
@@ -212,27 +215,30 @@ export class Scope {
     let marked: string[] = [];
     // Each entry is yielded only after the next has been read, because the empty key of a nested
     // namespace sorts just before the marker that reveals that namespace.
-    let last: [string, Entry] | undefined;
+    let last: [string | undefined, Entry] | undefined;
     for await (const entry of entries) {
       const key = Buffer.from(keyOf(entry)).toString("utf8");
       const namespace = key.endsWith(MARKER_KEY) ? key.slice(0, -MARKER_KEY.length) : "";
       const isNested = namespace.length >= (this.prefix?.length ?? Number.POSITIVE_INFINITY);
       if (isNested && !ownerOf(key, marked)) marked = [...marked.slice(-1), namespace];
       if (last !== undefined) yield [this.#nameOf(last[0], marked), last[1]];
-      last = [key, entry];
+      last = [key.includes("#") && (await managed.has(keyOf(entry))) ? undefined : key, entry];
     }
     if (last !== undefined) yield [this.#nameOf(last[0], marked), last[1]];
   }
 
-  /** Leaves out markers and the keys of nested namespaces. */
-  async *filter(keys: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
-    for await (const [name, key] of this.name(keys, (one) => one)) {
+  /** Leaves out the keys that `name` pairs with `undefined`. */
+  async *filter(
+    keys: AsyncIterable<Uint8Array>,
+    read: ReadBytes,
+  ): AsyncGenerator<Uint8Array, void> {
+    for await (const [name, key] of this.name(keys, (one) => one, read)) {
       if (name !== undefined) yield key;
     }
   }
 
-  #nameOf(stored: string, marked: readonly string[]): string | undefined {
-    if (stored.endsWith(MARKER_KEY)) return undefined;
+  #nameOf(stored: string | undefined, marked: readonly string[]): string | undefined {
+    if (stored === undefined || stored.endsWith(MARKER_KEY)) return undefined;
     if (this.prefix === undefined) return stored;
     const at = stored.indexOf(MARK);
     if (at >= 0) return at === this.prefix.length - 1 ? stored.slice(at + MARK.length) : undefined;
@@ -254,6 +260,13 @@ function namespaceOf(key: string, minLength: number): string | undefined {
   }
   return undefined;
 }
+
+/** @throws TypeError for an entry of `setMany` with an expiry or encryption that would be ignored */
+export const checkEntry: (entry: object) => void = unsupportedOptionCheck(
+  "setMany()",
+  { ttl: "use ttl, in milliseconds", encryption: "set encryption on the store" },
+  "ttl",
+);
 
 /**
  * Checks the arguments of Keyv's `set`, and converts them to those of a put.

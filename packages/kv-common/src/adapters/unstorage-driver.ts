@@ -1,6 +1,12 @@
 /** The drivers for unstorage 1. They fit its `Driver` interface by shape, without importing it. */
 import { isAnyArrayBuffer } from "node:util/types";
-import { checkOptions, escapeControls, guardListener, reasonOf } from "@titan/platform";
+import {
+  checkOptions,
+  escapeControls,
+  guardListener,
+  reasonOf,
+  unsupportedOptionCheck,
+} from "@titan/platform";
 import { continuingScan } from "../api/continuing-scan.js";
 import { classifyError } from "../api/errors.js";
 import type { KeyValueStore } from "../api/key-value-store.js";
@@ -8,6 +14,8 @@ import type { DeleteRangeOptions, Key } from "../api/requests.js";
 import type { KeyWatchEvent } from "../api/watch.js";
 import { mapList } from "../calls/map-list.js";
 import { utf8ToBytes } from "../values/values.js";
+import { Clears } from "./clears.js";
+import { ManagedKeys } from "./managed-keys.js";
 
 export interface CallSettings {
   /** Seconds that the value lives; 0 is no expiry, as with unstorage's other drivers. */
@@ -28,7 +36,7 @@ export interface DriverOptions {
   /**
    * States that the store or keyspace holds nothing but this driver's items, so that `clear`,
    * `getKeys` and `watch` may cover all keys if there is no `base`.
-   * @default only in a directory that this driver alone has open, without `shared`
+   * @default only in a directory that this driver alone uses, without `shared`
    */
   readonly ownsAllKeys?: boolean | undefined;
   /** Seconds that a value lives unless its call says otherwise. @default it does not expire */
@@ -60,13 +68,21 @@ export type WatchCallback = (event: "update" | "remove", key: string) => unknown
 
 const WARNING = "TitanUnstorageWarning";
 
+const assertNoneIgnored = unsupportedOptionCheck(
+  "setItem()",
+  { ttl: "use ttl, in seconds", encryption: "set encryption on the store" },
+  "ttl",
+);
+
 /**
  * Builds the driver's methods on top of a store. The returned `dispose` leaves the store open.
+ * @param partlyDone converts the error of a `clear` that may already have deleted keys
  * @param hasStoreToItself whether the driver has opened the store, and shares it with nothing
  */
 export function driverMethods(
   text: KeyValueStore<string>,
   options: DriverOptions,
+  partlyDone: (error: unknown) => unknown,
   hasStoreToItself: () => boolean = () => false,
 ): DriverMethods {
   const owned = (below: string): string => ownedPrefix(options, below, hasStoreToItself());
@@ -74,8 +90,11 @@ export function driverMethods(
   const prefix = prefixOf(options);
   const stringKeys = text.view({ keys: "string" });
   const watches = new Set<AbortController>();
-  const ttlMsOf = (settings: CallSettings | undefined): number | undefined => {
-    const seconds = settings?.ttl ?? options.ttl ?? 0;
+  const clears = new Clears();
+  const managedKeys = (): ManagedKeys => new ManagedKeys((key) => bytes.get(key));
+  const ttlMsOf = (own?: CallSettings, common?: CallSettings): number | undefined => {
+    const [ownTtl, commonTtl] = [ttlOf(own), ttlOf(common)];
+    const seconds = ownTtl ?? commonTtl ?? options.ttl ?? 0;
     const ttlMs = seconds * 1_000;
     return ttlMs === 0 || ttlMs === Number.POSITIVE_INFINITY ? undefined : Math.ceil(ttlMs);
   };
@@ -89,19 +108,27 @@ export function driverMethods(
       return keys.map((key, at) => ({ key, value: values[at] ?? null }));
     },
     async setItem(key, value, settings) {
-      await text.put(prefix + key, value, { ttlMs: ttlMsOf(settings) });
+      const ttlMs = ttlMsOf(settings);
+      if (clears.pending) await clears.pending;
+      await text.put(prefix + key, value, { ttlMs });
     },
     async setItems(items, settings) {
       const latest = new Map(mapList(items, "items", (item) => [item.key, { ...item }] as const));
       const entries = Array.from(latest.values(), ({ key, value, options: own }) => {
-        return { key: prefix + key, value, ttlMs: ttlMsOf({ ...settings, ...own }) };
+        return { key: prefix + key, value, ttlMs: ttlMsOf(own, settings) };
       });
+      if (clears.pending) await clears.pending;
       await text.putMany(entries);
     },
     async setItemRaw(key, value, settings) {
-      await bytes.put(prefix + key, toBytes(value), { ttlMs: ttlMsOf(settings) });
+      const [raw, ttlMs] = [toBytes(value), ttlMsOf(settings)];
+      // The caller may reuse its buffer while the write waits.
+      const stored = clears.pending ? Uint8Array.from(raw) : raw;
+      if (clears.pending) await clears.pending;
+      await bytes.put(prefix + key, stored, { ttlMs });
     },
     async removeItem(key) {
+      if (clears.pending) await clears.pending;
       await text.delete(prefix + key);
     },
     async getMeta(key) {
@@ -113,17 +140,42 @@ export function driverMethods(
       const keys: string[] = [];
       const range = { prefix: owned(below) };
       const stored = continuingScan<string>((gt) => stringKeys.keys({ ...range, gt }));
-      for await (const key of stored) keys.push(key.slice(prefix.length));
+      const managed = managedKeys();
+      for await (const key of stored) {
+        if (!(await managed.has(key))) keys.push(key.slice(prefix.length));
+      }
       return keys;
     },
     async clear(below = "") {
-      await text.deleteRange(withOvertaking({ prefix: owned(below) }));
+      const range = { prefix: owned(below) };
+      await clears.run(async () => {
+        const managed = managedKeys();
+        const byteKeys = text.view({ keys: "bytes" });
+        const stored = continuingScan<Uint8Array>((gt) => byteKeys.keys({ ...range, gt }));
+        for await (const key of stored) await managed.has(key);
+        for (const [at, gap] of managed.gaps().entries()) {
+          try {
+            await text.deleteRange(withOvertaking({ ...range, ...gap }));
+          } catch (error) {
+            throw at > 0 ? partlyDone(error) : error;
+          }
+        }
+      });
     },
     async dispose() {
       for (const stop of watches) stop.abort();
+      while (clears.pending) await clears.pending;
     },
-    watch: async (callback) => watchKeys(stringKeys, owned(""), callback, watches),
+    watch: async (callback) => watchKeys(stringKeys, owned(""), managedKeys(), callback, watches),
   };
+}
+
+/** @throws TypeError for settings whose expiry or encryption would be ignored */
+function ttlOf(settings: CallSettings | undefined): number | undefined {
+  if (typeof (settings ?? {}) !== "object")
+    throw new TypeError("the options of setItem() must be an object, such as { ttl }");
+  assertNoneIgnored(settings);
+  return settings?.ttl;
 }
 
 /**
@@ -139,11 +191,7 @@ function withOvertaking(range: DeleteRangeOptions): DeleteRangeOptions {
  * The prefix of the driver's keys that begin with `below`.
  * @throws TypeError if that is all keys, and they may not all be the driver's
  */
-export function ownedPrefix(
-  options: DriverOptions,
-  below: string,
-  hasStoreToItself: boolean,
-): string {
+function ownedPrefix(options: DriverOptions, below: string, hasStoreToItself: boolean): string {
   const prefix = prefixOf(options) + below;
   if (prefix !== "" || hasStoreToItself || options.ownsAllKeys === true) return prefix;
   throw new TypeError(
@@ -178,6 +226,7 @@ function toBytes(value: unknown): Uint8Array {
 async function watchKeys(
   client: KeyValueStore<string>,
   prefix: string,
+  managed: ManagedKeys,
   callback: WatchCallback,
   watches: Set<AbortController>,
 ) {
@@ -194,8 +243,10 @@ async function watchKeys(
       onError,
       giveUpAfterMs: Number.POSITIVE_INFINITY,
     });
-  const report = (event: KeyWatchEvent): void => {
-    if (event.type === "progress") return;
+  // A failed lookup must not end the watch, and a needless event does less harm than a missed one.
+  const isManaged = (key: string): Promise<boolean> => managed.has(key).catch(() => false);
+  const report = async (event: KeyWatchEvent): Promise<void> => {
+    if (event.type === "progress" || (await isManaged(event.key)) || signal.aborted) return;
     notify(event.type === "put" ? "update" : "remove", event.key.slice(prefix.length));
   };
   const first = begin();
@@ -204,7 +255,7 @@ async function watchKeys(
     for (let isBegun = false; !isBegun; ) {
       const { value } = await first.next();
       isBegun = value === undefined || value.type === "progress";
-      if (value !== undefined) report(value);
+      if (value !== undefined) await report(value);
     }
   } catch (error) {
     watches.delete(stop);
@@ -213,7 +264,7 @@ async function watchKeys(
   const follow = async (): Promise<void> => {
     for (let watch = first; ; watch = begin()) {
       try {
-        for await (const event of watch) report(event);
+        for await (const event of watch) await report(event);
         return;
       } catch (error) {
         const { kind } = classifyError(error);

@@ -1,0 +1,69 @@
+/**
+ * Recognizes the keys of collections and queues, which are never an adapter's, whatever its prefix.
+ * They have the form `ROOT#…`. Any program may use such a key, so only the definition that is stored
+ * under the same root decides. docs/formats/collections.md and queue.md describe the keys.
+ */
+import { classifyError } from "../api/errors.js";
+import { DEFINITION, keyOf } from "../import/live-collections.js";
+
+const QUEUE_ROOT = /~queue(\{.*\})?$/s;
+const QUEUE_DEFINITION = "#format";
+
+export type ReadBytes = (key: Uint8Array) => Promise<Uint8Array | undefined>;
+
+/** Serves one scan or one watch. */
+export class ManagedKeys {
+  readonly #read: ReadBytes;
+  /** The roots found so far, in Latin-1. A watch still needs a root after its definition is gone. */
+  readonly #roots = new Set<string>();
+
+  constructor(read: ReadBytes) {
+    this.#read = read;
+  }
+
+  /** Whether `key` belongs to a collection or queue. */
+  async has(key: Uint8Array | string): Promise<boolean> {
+    const bytes = Buffer.from(key);
+    const end = bytes.indexOf("#");
+    if (end <= 0) return false;
+    const root = bytes.toString("latin1", 0, end);
+    if (!this.#roots.has(root) && (await this.#isDefined(root))) this.#roots.add(root);
+    return this.#roots.has(root);
+  }
+
+  /** The ranges around the collections and queues found so far, if `has` got keys in their order. */
+  gaps(): { gte?: Uint8Array; lt?: Uint8Array }[] {
+    const gaps = [];
+    let start = {};
+    for (const root of this.#roots) {
+      gaps.push({ ...start, lt: keyOf(root, "#") });
+      // "$" is the character after "#".
+      start = { gte: keyOf(root, "$") };
+    }
+    return [...gaps, start];
+  }
+
+  async #isDefined(root: string): Promise<boolean> {
+    const isQueue = QUEUE_ROOT.test(root);
+    let stored: Uint8Array | undefined;
+    try {
+      stored = await this.#read(keyOf(root, isQueue ? QUEUE_DEFINITION : DEFINITION));
+    } catch (error) {
+      // The definition's key may be too long to exist, or outside the user's grants.
+      const { kind } = classifyError(error);
+      if (kind === "invalid-argument" || kind === "denied") return false;
+      throw error;
+    }
+    const { format, indexes } = fieldsOf(stored);
+    return typeof format === "number" && (isQueue || Array.isArray(indexes));
+  }
+}
+
+function fieldsOf(json: Uint8Array | undefined): Record<string, unknown> {
+  if (json === undefined) return {};
+  try {
+    return Object(JSON.parse(Buffer.from(json).toString()));
+  } catch {
+    return {};
+  }
+}
