@@ -114,7 +114,7 @@ test.each(Object.entries(PLACES))("the issue tracker upgrades twice on a %s", as
     expect(await third.issues.by.owner.count({ prefix: [person] })).toBe(assigned.length);
   }
   const stored: unknown[] = [];
-  const texts = (db as Parameters<typeof openRelease1>[0]).view({ values: "string" });
+  const texts = (db as TitanClient).view({ values: "string" });
   for await (const text of texts.values({ prefix: "{tracker}issues#r#" }))
     stored.push(JSON.parse(text));
   const issue = (owner: string | null, id: number) => ({

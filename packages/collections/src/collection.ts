@@ -5,7 +5,7 @@ import {
   SKIP_DEFAULT_TTL,
   type Transaction,
 } from "@titan/kv-common";
-import { checkOptions } from "@titan/platform";
+import { checkOptions, refuseUnknownNames } from "@titan/platform";
 import { lacksMissingEntries } from "./format/definition.js";
 import { indexFields, type StoredIndex } from "./format/layout.js";
 import { awaitsMigration } from "./format/migration-states.js";
@@ -16,7 +16,13 @@ import { verify } from "./maintenance/verify.js";
 import type { Collection, Records } from "./model/api.js";
 import { toJsonData } from "./records/codec/json-data.js";
 import type { Context } from "./records/context/context.js";
-import { checkCall, type Scope, storeScope, transactionScope } from "./records/context/scopes.js";
+import {
+  checkCall,
+  RECORD_OPTIONS,
+  type Scope,
+  storeScope,
+  transactionScope,
+} from "./records/context/scopes.js";
 import { liveMethod, refuseLiveInTransaction } from "./records/live/live-view.js";
 import { planQuery, type QueryTarget } from "./records/plans/query-plan.js";
 import { queryMethods } from "./records/queries/queries.js";
@@ -41,6 +47,7 @@ export function createCollection(context: Context): Collection<unknown> {
       ...recordMethods(context, scope, writer),
       async clear(options) {
         checkCall(options, "clear()");
+        refuseUnknownNames(options, RECORD_OPTIONS, "clear()");
         const plan = planQuery(primary, options, "clear()");
         return deleteInSteps({ context, scope, target: primary }, writer, plan);
       },

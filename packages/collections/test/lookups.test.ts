@@ -24,12 +24,13 @@ async function openLimited(backend: string): Promise<Db> {
 }
 
 describe.each(["store", "server"])("on a %s", (backend) => {
-  test("watch() refuses a key that is undefined, and deleteMany() an unknown name that is", async () => {
+  test("watch() refuses a key that is undefined, and a deletion an unknown name that is", async () => {
     const users = await openCollection(await openLimited(backend), "users", OPTIONS);
     await users.put({ id: 1, name: "Ada" });
     expect(() => users.watch({ key: undefined })).toThrow("key is undefined");
     const query = { prefix: ["Ada"], age: undefined } as const;
     await expect(users.by.name.deleteMany(query)).rejects.toThrow('has no option "age"');
+    await expect(users.clear({ prefix: undefined } as {})).rejects.toThrow('no option "prefix"');
     expect(await users.by.name.count(query)).toBe(1);
   });
 

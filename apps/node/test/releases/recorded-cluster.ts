@@ -39,6 +39,7 @@ async function listen(port: number): Promise<Server> {
  * Unpacks a recording into the data directories of `nodes`, and starts none of them. Tests of the
  * same recording take turns, because its nodes know each other by their recorded addresses.
  */
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the caller knows what its recording holds
 export async function withRecordedNodes<Recorded extends RecordedNodes>(
   name: string,
   body: (nodes: TestNodes, recorded: Recorded) => Promise<void>,

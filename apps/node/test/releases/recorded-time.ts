@@ -20,6 +20,7 @@ export function setClockAfter({ writtenAtMs }: Recording, elapsedMs = 1_000): vo
   });
 }
 
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the caller knows what its recording holds
 export function unpackAtItsTime<Content extends Recording>(name: string, folder: string): Content {
   const recording = readRecording<Content>(name);
   unpackFiles(recording, folder);

@@ -26,6 +26,7 @@ export function releasesWith(subject: string): readonly Release[];
 /** @param name the commit of the release, and the subject: `9f12b701c-cluster` */
 export function recordingPath(name: string): string;
 
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the caller knows what its recording holds
 export function readRecording<Content = Recording>(name: string): Content;
 
 export function recordedPaths(folder: string): string[];
