@@ -12,7 +12,7 @@ function level(options: object = {}) {
 test.each<[object, string]>([
   [{ start: "a" }, '"start": use gte'],
   [{ end: "b" }, '"end": use lt'],
-  [{ prefix: "a" }, '"prefix": valid options are gt, gte, lt, lte'],
+  [{ prefix: "a" }, '"prefix": use gte and lt, or a sublevel'],
 ])("a Level range of %j is not mistaken for the whole store", async (range, advice) => {
   await using db = level();
   await db.put("z", "1");
