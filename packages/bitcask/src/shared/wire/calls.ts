@@ -2,6 +2,7 @@
  * The arguments and result of each request to a shared store's *owner*, the process that has it
  * open. Arguments are listed in the order in which they are sent.
  */
+
 import type { ByteEntry } from "../../api/atomic/latest-state.js";
 import type {
   DeleteRangeOptions,
@@ -12,6 +13,7 @@ import type {
 } from "../../api/atomic/requests.js";
 import type { ByteResult } from "../../api/atomic/transaction.js";
 import type { MergeResult } from "../../engine/merge/merge-runner.js";
+import type { ViewOptions } from "../../model/coding.js";
 import type { ScanOptions, SyncMode } from "../../model/options.js";
 import type { BitcaskStats } from "../../model/stats.js";
 import type { WireFetch, WirePage } from "./fetched-page.js";
@@ -122,8 +124,8 @@ interface Calls {
   expire(key: Bytes, ttlMs: number | undefined, sync: SyncMode): boolean;
   /** Owners up to 0.5.0 ignore the second argument, but would refuse it as one of the options. */
   deleteRange(options: DeleteRangeOptions, allowOvertaking: boolean): number;
-  /** With the names of built-in types, it removes only the entries that decode as these. */
-  take(options: TakeOptions, keys?: string, values?: string): ByteEntry[];
+  /** With a `view` of built-in types, it removes only the entries that decode. */
+  take(options: TakeOptions & { readonly view?: ViewOptions }): ByteEntry[];
   /** @returns the keys in conflict, if any */
   commit(
     id: number,
