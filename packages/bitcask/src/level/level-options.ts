@@ -1,6 +1,6 @@
 /** The options that the Level adapter adds to those of abstract-level. */
 import { refuseUnsetBounds } from "@titan/kv-common";
-import { misnamedOptionCheck, unknownOption, unsupportedOptionCheck } from "@titan/platform";
+import { misnamedOptionCheck, unsupportedOptionCheck } from "@titan/platform";
 import type {
   AbstractBatchDelOperation,
   AbstractBatchOptions,
@@ -159,8 +159,10 @@ const assertNoOtherBounds = misnamedOptionCheck(BOUNDS, "a range");
 
 const CLEAR_OPTIONS = { ...BOUNDS, limit: true, reverse: true };
 const assertNoMisnamedRange = misnamedOptionCheck(CLEAR_OPTIONS, "clear()");
+const NO_PREFIX = { prefix: "use gte and lt, or a sublevel" };
+const assertNoPrefix = unsupportedOptionCheck("a range", NO_PREFIX);
 const assertNoOtherSelection = unsupportedOptionCheck("clear()", {
-  prefix: "use gte and lt, or a sublevel",
+  ...NO_PREFIX,
   range: "pass gte and lt directly",
   key: "use del()",
 });
@@ -203,8 +205,7 @@ function isLimit(limit: unknown): boolean {
  */
 export function toScanOptions(range: LevelRange): ScanOptions {
   assertNoOtherBounds(range);
-  if ("prefix" in range && range.prefix !== undefined)
-    throw unknownOption("prefix", BOUNDS, "a range");
+  assertNoPrefix(range);
   const { gt, gte, lt, lte, reverse = false } = range;
   return {
     gte: gte === undefined ? undefined : toStoredKey(gte),

@@ -16,6 +16,8 @@ export class ManagedKeys {
   readonly #read: ReadBytes;
   /** The roots found so far, in Latin-1. A watch still needs a root after its definition is gone. */
   readonly #roots = new Set<string>();
+  /** The last root that had no definition. A scan meets all keys of a root in a row. */
+  #lastUndefined: string | undefined;
 
   constructor(read: ReadBytes) {
     this.#read = read;
@@ -27,7 +29,12 @@ export class ManagedKeys {
     const end = bytes.indexOf("#");
     if (end <= 0) return false;
     const root = bytes.toString("latin1", 0, end);
-    if (!this.#roots.has(root) && (await this.#isDefined(root))) this.#roots.add(root);
+    if (this.#roots.has(root)) return true;
+    // A watch sees a definition being stored, after which its root must be looked up again.
+    const isDefinition = [DEFINITION, QUEUE_DEFINITION].includes(bytes.toString("latin1", end));
+    if (root === this.#lastUndefined && !isDefinition) return false;
+    if (await this.#isDefined(root)) this.#roots.add(root);
+    else this.#lastUndefined = root;
     return this.#roots.has(root);
   }
 
