@@ -108,6 +108,17 @@ test.each<[string, unknown, object]>([
   expect(later).toEqual(shown);
 });
 
+test("a large map with constant defaults does not hide a generated one", async () => {
+  const map = z.record(z.string(), z.object({ unit: z.string().default("EUR") }));
+  const until = z.number().default(() => Date.now() + 864e5);
+  const entries = Array.from({ length: 500 }, (_, at) => [`k${at}`, {}]);
+  const old = { map: Object.fromEntries(entries), until: 0 };
+  const { bare, users } = await deploy(User.extend({ map, until }), old);
+  await users.get(1);
+  await bare.put({ id: 2, name: "Grace", map: {} });
+  expect(await users.get(2)).toEqual(await bare.get(2));
+});
+
 test("a choice that often repeats is stored for every record", async () => {
   let calls = 0;
   const group = z.string().default(() => (++calls % 10 === 0 ? "b" : "a"));

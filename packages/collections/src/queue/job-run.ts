@@ -134,15 +134,11 @@ export class JobRun implements IsolatedRun {
    * and the job is left for a later attempt.
    */
   async run(): Promise<void> {
-    const { backoffMs, codec, leaseMs } = this.#context;
+    const { backoffMs, leaseMs } = this.#context;
     if (this.#plan.refusal !== undefined) return this.#reject(this.#plan.refusal);
-    if (!(await this.#lease())) return;
-    // A renewal stores the defaults, so that a generated one is the same in every attempt.
-    const completed = codec.withDefaults(this.#value);
-    this.#value = completed ?? this.#value;
+    if (!(await this.#lease()) || !(await this.#storeDefaults())) return;
     // If an outage delayed the claim, little or none of the lease is left, so renew it first.
-    const mustRenew = completed !== undefined || this.#leaseAgeMs() > leaseMs / 2;
-    if (mustRenew && !(await this.#lease())) return;
+    if (this.#leaseAgeMs() > leaseMs / 2 && !(await this.#lease())) return;
 
     this.#isHandling = true;
     const [renewals, outcome] = await Promise.allSettled([this.#keepLease(), this.#handle()]);
@@ -158,6 +154,23 @@ export class JobRun implements IsolatedRun {
     } else if (this.#attempt > backoffMs.length) {
       const error = describeFailure(outcome.reason);
       await this.#repeat(() => recordLateFailure(this.#context, this.id, error), lacksRoom);
+    }
+  }
+
+  /**
+   * Stores the defaults that the job lacks, so that a generated one is the same in every attempt. A
+   * job that has no room for them runs as it is.
+   * @returns false if another worker has taken the job
+   */
+  async #storeDefaults(): Promise<boolean> {
+    const given = this.#value;
+    this.#value = this.#context.codec.withDefaults(given) ?? given;
+    try {
+      return this.#value === given || (await this.#lease(lacksRoom));
+    } catch (error) {
+      if (!lacksRoom(error)) throw error;
+      this.#value = given;
+      return true;
     }
   }
 
@@ -236,7 +249,7 @@ export class JobRun implements IsolatedRun {
   }
 
   /** Claims the job or renews its lease. @returns false if another worker has taken the job */
-  async #lease(): Promise<boolean> {
+  async #lease(isFinal = isOversized): Promise<boolean> {
     const { clock, isolation, keys, leaseMs } = this.#context;
     const { interruptions, extras, recordsAlone } = this.#plan;
     let startedMs = 0;
@@ -249,7 +262,7 @@ export class JobRun implements IsolatedRun {
       this.#nextKey = key;
       return [{ key, value: this.#value }];
     };
-    if (!(await this.#move(leaseFromNow))) return false;
+    if (!(await this.#move(leaseFromNow, isFinal))) return false;
     this.#key = key;
     this.#leasedAtMs = startedMs;
     if (!this.#isStoredAsAlone) {

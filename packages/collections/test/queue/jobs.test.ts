@@ -1,5 +1,6 @@
 /** What a queue accepts, stores and refuses. */
 
+import { Bitcask } from "@titan/bitcask";
 import { type } from "arktype";
 import * as v from "valibot";
 import { expect, expectTypeOf, test } from "vitest";
@@ -220,4 +221,13 @@ test("a job of an older schema gets one generated default in all attempts, and k
   expect(jobs()).toEqual([first, first, first]);
   const [letter] = await all((await openQueue(db, "q")).deadLetters());
   expect(letter!.job).toEqual({ ...first, note: "unknown to the worker" });
+});
+
+test("a job that has no room for a new default still runs", async () => {
+  await using db = await Bitcask.open(":memory:", { values: "json", maxValueBytes: 1000 });
+  const text = "x".repeat(980);
+  await (await openQueue(db, "q")).add({ text });
+  const schema = z.object({ text: z.string(), language: z.string().default("English") });
+  const { jobs } = await drain(await openQueue(db, "q", { schema }));
+  expect(jobs()).toEqual([{ text, language: "English" }]);
 });

@@ -15,7 +15,9 @@ import { showsCurrentTime } from "./current-times.js";
 const FIRST_TRIALS = 100;
 /** Bounds the work of those trials on a large record. */
 const TRIAL_CHARACTERS = 1024 * 1024;
-const MAX_FIELDS = 100;
+/** Further fields are known only by their last name, since each key of a map makes another path. */
+const MAX_PATHS = 100;
+const MAX_FIELDS = 200;
 /** Bounds the wait for the next millisecond, in case a test has stopped the clock. */
 const MAX_CLOCK_READS = 100_000;
 const GENERATED = null;
@@ -77,7 +79,8 @@ function generatedAmong(
   const reads: unknown[] = [];
   const read = (trial: number): unknown => (reads[trial] ??= codec.decode(text, id));
   const isGenerated = ({ path, value }: AddedValue): boolean => {
-    const field = toFieldPath(path);
+    const exact = toFieldPath(path);
+    const field = seen.size < MAX_PATHS || seen.has(exact) ? exact : `*.${path.at(-1)}`;
     const [first, content] = [seen.get(field), attempt(() => contentOf(value))];
     if (first === GENERATED) return true;
     // A value that JSON cannot hold could not be stored either.
