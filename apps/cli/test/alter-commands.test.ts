@@ -28,10 +28,27 @@ test("keyspace alter changes only the given settings, and the values none and ma
 });
 
 test("keyspace alter sets a default TTL without a warning", async () => {
-  const { run } = await start();
+  const { client, run } = await start();
+  client.cluster = { ...THREE, featureLevel: 12 };
   await run("keyspace create shop");
   expect(await run("keyspace alter shop --default-ttl 2s")).toMatchObject({ code: 0, stderr: "" });
 });
+
+test.each([{ featureLevel: 11 }, {}])(
+  "keyspace alter refuses a default TTL that collections could take, with the status %o",
+  async (level) => {
+    const { client, run } = await start();
+    client.cluster = { ...THREE, ...level };
+    await run("keyspace create shop --default-ttl 1s");
+    expect(await run("keyspace alter shop --default-ttl 2s")).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining("finish the upgrade"),
+    });
+    expect(client.methods).not.toContain("alterKeyspace");
+    expect((await run("keyspace alter shop --default-ttl none")).code).toBe(0);
+    expect((await run("keyspace alter carts --default-ttl 2s")).code).toBe(0);
+  },
+);
 
 test.each([
   ["keyspace alter carts", "needs --default-ttl, --r or --w"],

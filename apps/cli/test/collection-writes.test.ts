@@ -56,6 +56,14 @@ test.each([
   expect(stderr).not.toContain("rebuild");
 });
 
+test("the mark does not take the keyspace's default TTL", async () => {
+  const client = await withCollection();
+  await client.alter.keyspace("default", { defaultTtlMs: 1_000 });
+  await titan(["delete", RECORD], { client });
+  await client.server.advance(2_000);
+  expect(await client.other.has(MARK)).toBe(true);
+});
+
 test("deleting the definition warns about the records that remain", async () => {
   const client = await withCollection();
   expect((await titan(["delete", "users#definition"], { client })).stderr).toContain(WARNING);

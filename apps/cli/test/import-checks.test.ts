@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test, vi } from "vitest";
+import { THREE } from "./cluster-of-three.js";
 import { titan } from "./rig.js";
 import { type TestClient, testClient } from "./test-client.js";
 
@@ -64,6 +65,42 @@ test("a pipe stops before a collection that has data, unless collections are byp
   expect([code, String(await client.storedValue("users#r#s:ada"))]).toEqual([0, "old"]);
   expect(stderr).toContain('rebuild() on "users"');
   expect(await client.other.has("users#unverified")).toBe(true);
+});
+
+test("only plain keys take the keyspace's default TTL, and every key keeps its own", async () => {
+  const client = testClient();
+  client.cluster = { ...THREE, featureLevel: 12 };
+  await client.alter.keyspace("default", { defaultTtlMs: 600_000 });
+  await client.seed("users#r#s:ada", "new");
+  const more = [
+    { key: "users#definition", value: '{"format":1}' },
+    { key: "users#r#s:bob", value: "", ttlMs: 5_000 },
+    { key: "mail~queue{mail}#format", value: "1" },
+    { key: "word#definition", value: "plain" },
+  ];
+  const stdin = FIRST + RECORD + more.map((entry) => JSON.stringify(entry)).join("\n");
+  const { code, stderr } = await titan(["import", "--bypass-collections"], { client, stdin });
+  expect(code, stderr).toBe(0);
+  const stored = [...(await client.stored()).values()];
+  expect(Object.fromEntries(stored.map(({ key, ttlMs }) => [String(key), ttlMs]))).toStrictEqual({
+    "app/first": 600_000,
+    "mail~queue{mail}#format": undefined,
+    "users#definition": undefined,
+    "users#r#s:ada": undefined,
+    "users#r#s:bob": 5_000,
+    "users#unverified": undefined,
+    "word#definition": 600_000,
+  });
+});
+
+test("below feature level 12, a collection's key is refused where it would take a default TTL", async () => {
+  const client = testClient();
+  client.cluster = THREE;
+  await client.alter.keyspace("default", { defaultTtlMs: 600_000 });
+  await expectRefusal(client, RECORD, /line 2: .*default TTL: finish the upgrade/, []);
+  expect((await titan(["import"], { client, stdin: RECORD })).code).toBe(2);
+  expect((await client.stored()).size).toBe(0);
+  expect((await titan(["import"], { client, stdin: FIRST })).code).toBe(0);
 });
 
 test("an import that fails within a collection says how to repeat it", async () => {

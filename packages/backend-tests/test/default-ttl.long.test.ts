@@ -31,6 +31,10 @@ describe.each(["cluster", "test server"])("%s", (backend) => {
     return client.view({ keyspace });
   }
 
+  test("the status has the level from which a default TTL is skipped", async () => {
+    expect((await client.status()).cluster?.featureLevel).toBeGreaterThanOrEqual(12);
+  });
+
   test.each(["before", "after"])(
     "a TTL that is set %s opening applies only to plain keys",
     async (when) => {

@@ -6,6 +6,7 @@
 import { type DirectWrite, LiveCollections } from "@titan/kv-common/import";
 import { isClientError } from "../failure.js";
 import type { CommandContext } from "../parse/command.js";
+import { putWithoutTtl } from "./default-ttl.js";
 
 /**
  * Records and warns about writes to keys of collections. It makes no calls for other keys, and
@@ -18,7 +19,7 @@ export async function noteWrites(
   const collections = new LiveCollections((range) => client.keys({ ...call, ...range }));
   await collections.markWritten(
     writes,
-    (mark) => client.put(mark, new Uint8Array(), call),
+    (mark) => putWithoutTtl(client, mark, new Uint8Array(), call),
     (mark) => client.cas(mark, { expected: { value: new Uint8Array() }, remove: true }, call),
   );
   for (const warning of collections.warnings()) await print.warn(warning);

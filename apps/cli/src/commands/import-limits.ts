@@ -31,6 +31,11 @@ export class ImportLimits {
     this.#context = context;
   }
 
+  /** Whether the server has told its limits. */
+  get isReachable(): boolean {
+    return this.#limits !== undefined && this.#failure === undefined;
+  }
+
   async maxValueBytes(): Promise<number> {
     return (await this.#load()).valueBytes;
   }
@@ -130,8 +135,7 @@ export class ImportLimits {
 
   async #writablePrefixes(): Promise<Uint8Array[]> {
     const { client, call, settings } = this.#context;
-    const isReachable = this.#failure === undefined;
-    const caller = isReachable
+    const caller = this.isReachable
       ? await client.access.whoAmI(call).catch(() => undefined)
       : undefined;
     if (caller?.mode !== "on" || caller.isAdmin) return [Uint8Array.of()];

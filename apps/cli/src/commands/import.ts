@@ -19,6 +19,7 @@ import { formatCount, keyCount } from "../output/format.js";
 import { ProgressMeter } from "../output/progress.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { toLevels, withWriteLevels } from "../parse/consistency.js";
+import { LastingEntries, putWithoutTtl } from "./default-ttl.js";
 import { ImportLimits } from "./import-limits.js";
 import { PutWindow } from "./put-window.js";
 import { SiblingLines } from "./sibling-lines.js";
@@ -116,6 +117,7 @@ async function check(context: CommandContext, pass: Pass): Promise<Counts> {
   const siblings = new SiblingLines(context, flags.acceptLoss === true);
   const chunks = meter.counted(readChunks(ports, file, call.signal));
   const target = { entries: (range: object) => limits.entriesIfReachable(range) };
+  const lasting = new LastingEntries(context);
   const hasLevel = (flags.w ?? flags.consistency) !== undefined;
   let extraValues = 0;
   let expired = 0;
@@ -136,6 +138,7 @@ async function check(context: CommandContext, pass: Pass): Promise<Counts> {
         );
       }
       await limits.check(entry, isSibling);
+      if (limits.isReachable) await lasting.check(entry);
     }
     meter.entries += 1;
     const progress = meter.update();
@@ -147,14 +150,15 @@ async function check(context: CommandContext, pass: Pass): Promise<Counts> {
 async function store(context: CommandContext, { file, flags, reader }: Pass): Promise<Counts> {
   const { client, ports, call, print } = context;
   const meter = new ProgressMeter(ports.clock, await ports.sizeOf(file));
-  const window = new PutWindow(client, { ...call, ...toLevels(flags) }, ports.clock);
+  const lasting = new LastingEntries(context);
+  const window = new PutWindow(lasting.client(), { ...call, ...toLevels(flags) }, ports.clock);
   const siblings = new SiblingLines(context, flags.acceptLoss === true);
   let lastLine = 0;
   let extraValues = 0;
   let expired = 0;
   const target = {
     entries: (range: object) => client.scan({ ...call, ...range }),
-    put: (key: Buffer, value: Buffer) => client.put(key, value, call),
+    put: (key: Buffer, value: Buffer) => putWithoutTtl(client, key, value, call),
   };
   try {
     const chunks = meter.counted(readChunks(ports, file, call.signal));
@@ -168,6 +172,7 @@ async function store(context: CommandContext, { file, flags, reader }: Pass): Pr
       } else {
         const isSibling = siblings.continuesKey(entry);
         if (isSibling) extraValues += 1;
+        await lasting.check(entry);
         await window.add(entry, isSibling ? siblings : undefined);
       }
       meter.entries += 1;

@@ -8,6 +8,7 @@ import type { Colors } from "../output/printer.js";
 import type { CliCommand, CommandContext, Ending, Work } from "../parse/command.js";
 import { MAX_REPLICAS } from "../parse/consistency.js";
 import { parseCount, parseDuration, parseSize } from "../quantities.js";
+import { canSkipDefaultTtl, SKIPPING_LEVEL } from "./default-ttl.js";
 
 const ORDERS = ["create", "alter", "drop"];
 
@@ -87,10 +88,11 @@ function numberIn(value: number | string | undefined): number | undefined {
 }
 
 async function alter(
-  { client, call, print }: CommandContext,
+  context: CommandContext,
   keyspace: string,
   { defaultTtl, r, w, force, quorum, sloppy, savedRules }: KeyspaceFlags,
 ): Ending {
+  const { client, call, print } = context;
   if (quorum ?? sloppy ?? savedRules) {
     throw new UsageError("--quorum, --sloppy and --saved-rules apply only to create");
   }
@@ -99,8 +101,21 @@ async function alter(
     throw new UsageError("keyspace alter needs --default-ttl, --r or --w");
   }
   const defaultTtlMs = defaultTtl === "none" ? null : defaultTtl;
+  if (defaultTtlMs) await checkDefaultTtl(context, keyspace);
   await client.alter.keyspace(keyspace, { defaultTtlMs, r, w }, { ...call, force });
   await print.done(`Altered keyspace '${keyspace}'`, { keyspace, altered: true });
+}
+
+/** An open collection or queue would not notice the new TTL, and older nodes would apply it. */
+async function checkDefaultTtl(context: CommandContext, name: string): Promise<void> {
+  if (await canSkipDefaultTtl(context)) return;
+  const keyspaces = await context.client.admin.listKeyspaces(context.call);
+  // No collection or queue opens in a quorum keyspace.
+  if (!keyspaces.some((one) => one.name === name && one.quorum === undefined)) return;
+  throw new UsageError(
+    `below feature level ${SKIPPING_LEVEL}, a new default TTL could expire the records of ` +
+      "collections and the jobs of queues: finish the upgrade of all nodes first",
+  );
 }
 
 function toQuorumSettings(flags: KeyspaceFlags): QuorumSettings | undefined {

@@ -30,8 +30,10 @@ test("editing a collection's keys marks it as modified directly, unless the whol
   expect(await effects(await deletePrefix("users#"))).toEqual([undefined, false]);
 
   for (const key of ["definition", "r#s:a"]) await client.put(`users#${key}`, "{}");
+  await client.alter.keyspace(keyspace, { defaultTtlMs: 600_000 });
   await deletePrefix("users#r");
   expect(await client.has("users#unverified")).toBe(true);
+  expect(await client.getEntry("users#unverified")).not.toHaveProperty("ttlMs");
   await deletePrefix("users#definition");
   expect(await client.has("users#unverified")).toBe(false);
 });

@@ -109,7 +109,10 @@ test("a restore into a collection with data needs the bypass, and its record cou
   const bypassCollections = true;
   expect(await warnings({ existing: "keep", dryRun: true, bypassCollections })).toEqual(warned);
   expect(await db.has("staff#unverified")).toBe(false);
+  await client.alter.keyspace("restored", { defaultTtlMs: 600_000 });
   expect(await warnings({ existing: "keep", bypassCollections })).toEqual(warned);
+  expect(await db.getEntry("staff#unverified")).not.toHaveProperty("ttlMs");
+  await client.alter.keyspace("restored", { defaultTtlMs: null });
   await expect(staff.by.role.count()).rejects.toMatchObject(INCONSISTENT);
   await staff.rebuild();
   expect(await staff.by.role.count()).toBe(1);

@@ -67,8 +67,11 @@ export class RestoredCollections {
   async mark(): Promise<void> {
     for (const [keyspace, { marks }] of this.#guards) {
       for (const key of marks) {
-        const request = { keyspace, key, value: Buffer.alloc(0), ttlMs: 0, writeId: undefined };
-        await this.#calls.write("put", request).catch(() => undefined);
+        // It is a batch of one, because a plain put cannot skip the keyspace's default TTL.
+        const value = { key, value: Buffer.alloc(0), ttlMs: 0, skipDefaultTtl: true };
+        const operations = [{ operation: { $case: "put", value } } as const];
+        const request = { keyspace, operations, allowNonAtomic: false, writeId: undefined };
+        await this.#calls.write("batch", request).catch(() => undefined);
       }
     }
   }

@@ -13,6 +13,8 @@ export const ENDPOINT = "titan-test-server:7420";
 export const CLUSTER_ID = "test";
 export const NODE_ID = "test-server";
 const NODE_NUMBER = 1;
+/** The level of the cluster whose behaviour the server has. */
+const FEATURE_LEVEL = 12;
 const CONCURRENT_REQUESTS = 4096;
 
 export function getStatus(state: MemoryState): GetStatusResponse {
@@ -85,6 +87,7 @@ function clusterStatus(state: MemoryState): ClusterStatus {
     clusterId: CLUSTER_ID,
     epoch: 1,
     replicationFactor: 1,
+    featureLevel: FEATURE_LEVEL,
     balancer: "",
     divergent: [],
     nodeNumber: NODE_NUMBER,

@@ -187,6 +187,11 @@ export class CollectionGuard {
   }
 }
 
+/** Whether an entry belongs to a collection or a queue. */
+export function isCollectionKey(key: Uint8Array, value: Uint8Array): boolean {
+  return partOf(key, value) !== undefined;
+}
+
 function partOf(key: Uint8Array, value: Uint8Array | undefined): Part | undefined {
   if (!key.includes(HASH)) return undefined;
   const text = toLatin1(key);

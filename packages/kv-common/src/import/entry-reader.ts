@@ -13,7 +13,7 @@ import { decodeText, peek } from "./text.js";
 /** The store or cluster into which the entries go. */
 export interface ImportTarget {
   readonly entries: EntryLister;
-  /** Omitted in a dry run. */
+  /** Stores a collection's mark, without a default TTL. Omitted in a dry run. */
   put?(key: Buffer, value: Buffer): Promise<unknown>;
 }
 

@@ -1,7 +1,7 @@
 /** The entry point for reading and writing import files. Start at `entry-reader.ts`. */
 
 export { checkJson } from "../values/json-syntax.js";
-export { CollectionGuard } from "./collection-guard.js";
+export { CollectionGuard, isCollectionKey } from "./collection-guard.js";
 export { bufferOf, formatEntryLine, jsonBytes, type LineEntry } from "./entry-line.js";
 export { type EntryReader, type ImportTarget, SIBLINGS_LOST } from "./entry-reader.js";
 export {

@@ -39,6 +39,7 @@ export class LiveCollections {
    * Marks the collections that `writes` have changed. Call it after the writes, so that a
    * collection that they have deleted gets no mark. It never rejects: if a mark cannot be stored,
    * the user still gets the warning.
+   * @param put stores a mark, without the keyspace's default TTL
    * @param removeIfEmpty removes the mark of a deleted collection. It must leave a key with a value
    *   alone, since that belongs to the application.
    */

@@ -102,7 +102,11 @@ async function noteWrite(
   });
   await collections.markWritten(
     [written],
-    (key) => gateway.call("put", { keyspace, key }),
+    (key) =>
+      gateway.call("batch", {
+        keyspace,
+        operations: [{ operation: { $case: "put", value: { key, skipDefaultTtl: true } } }],
+      }),
     (key) =>
       gateway.call("compareAndSet", {
         keyspace,

@@ -167,6 +167,8 @@ export interface ClusterStatus {
     readonly moment?: string;
     readonly isPartial: boolean;
   };
+  /** The feature level that all nodes have. Nodes of 0.8.0 and earlier do not report it. */
+  readonly featureLevel?: number;
   /** Present while a restore is running or interrupted. Its `keyspaces` refuse calls. */
   readonly unfinishedRestore?: {
     /** Dropping this keyspace abandons the restore. */
@@ -401,6 +403,7 @@ function clusterStatus(message: StatusMessage): ClusterStatus {
     ...(message.autoSplit !== undefined && { autoSplit: message.autoSplit }),
     ...(message.growth && { growth: { ...message.growth } }),
     ...standbyOf(message),
+    ...(message.featureLevel !== undefined && { featureLevel: message.featureLevel }),
     ...(message.unfinishedRestore && { unfinishedRestore: message.unfinishedRestore }),
     ...(message.backups && { backups: message.backups }),
     clockCorrectionMs: message.clockCorrectionMs,

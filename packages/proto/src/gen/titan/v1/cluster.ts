@@ -281,7 +281,11 @@ export interface ClusterStatus {
     | BalancerActivity
     | undefined;
   /** Set while a restore keeps keyspaces from serving. */
-  unfinishedRestore?: UnfinishedRestore | undefined;
+  unfinishedRestore?:
+    | UnfinishedRestore
+    | undefined;
+  /** The feature level that all nodes have. Nodes of 0.8.0 and earlier do not report it. */
+  featureLevel?: number | undefined;
 }
 
 /** A restore of whole, empty keyspaces that is running or was interrupted. */

@@ -1761,6 +1761,7 @@ function writeClusterStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.Clus
   if ($m.promotion != null) { $w.open(250); writePromotion($w, $m.promotion); $w.close(); }
   if ($m.balancerActivity != null) { $w.open(258); writeBalancerActivity($w, $m.balancerActivity); $w.close(); }
   if ($m.unfinishedRestore != null) { $w.open(266); writeUnfinishedRestore($w, $m.unfinishedRestore); $w.close(); }
+  if ($m.featureLevel != null) { $w.uint32(272, $m.featureLevel); }
 }
 
 function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus {
@@ -1783,6 +1784,7 @@ function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus 
   let promotion: cluster.ClusterStatus["promotion"] = undefined;
   let balancerActivity: cluster.ClusterStatus["balancerActivity"] = undefined;
   let unfinishedRestore: cluster.ClusterStatus["unfinishedRestore"] = undefined;
+  let featureLevel: cluster.ClusterStatus["featureLevel"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -1843,12 +1845,15 @@ function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus 
       case 266:
         unfinishedRestore = readUnfinishedRestore($r, $r.nestedEnd());
         break;
+      case 272:
+        featureLevel = $r.uint32();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { clusterId, epoch, nodeNumber, metaLeader, nodes, shards, balancerPaused, clockCorrectionMs, replicationFactor, balancer, divergent, leaderPlacement, autoSplit, growth, backups, standby, promotion, balancerActivity, unfinishedRestore };
+  return { clusterId, epoch, nodeNumber, metaLeader, nodes, shards, balancerPaused, clockCorrectionMs, replicationFactor, balancer, divergent, leaderPlacement, autoSplit, growth, backups, standby, promotion, balancerActivity, unfinishedRestore, featureLevel };
 }
 
 function completeClusterStatus($m: cluster.DeepPartial<cluster.ClusterStatus>): cluster.ClusterStatus {
@@ -1872,6 +1877,7 @@ function completeClusterStatus($m: cluster.DeepPartial<cluster.ClusterStatus>): 
     promotion: $m.promotion == null ? undefined : completePromotion($m.promotion),
     balancerActivity: $m.balancerActivity == null ? undefined : completeBalancerActivity($m.balancerActivity),
     unfinishedRestore: $m.unfinishedRestore == null ? undefined : completeUnfinishedRestore($m.unfinishedRestore),
+    featureLevel: $m.featureLevel ?? undefined,
   };
 }
 
