@@ -349,7 +349,8 @@ test("with an opaque schema, opening samples a few records, and later reads refu
   const old = await openCollection(db, "c", BY_STATE);
   await old.putMany(range(1_500).map((id) => ({ id, kind: "a", state: "done" })));
   await old.put({ id: 1_500, kind: "b" });
-  const options = { ...BY_STATE, schema: RARE_DEFAULTS[2] as never } as typeof BY_STATE;
+  const opaque = { "~standard": { ...RARE_DEFAULTS[2]!["~standard"], vendor: "opaque" } };
+  const options = { ...BY_STATE, schema: opaque as never } as typeof BY_STATE;
   const tasks = await openCollection(db, "c", options);
   await expect(tasks.get(1_500)).rejects.toMatchObject({
     code: "COLLECTION_INDEX_NOT_READY",

@@ -305,6 +305,11 @@ test.each(RUNS)("the $backend agrees with SQLite for seed $seed", async ({ backe
     expect(await index.count(query)).toBe(expected.length);
     matches += expected.length;
     if (below(5) > 0 || expected.length === 0) continue;
+    // This index does not declare `includeMissing`.
+    if (name === "ab" && query["gt"] === null) {
+      await expect(index.deleteMany(query)).rejects.toThrow("gt of deleteMany() is null");
+      continue;
+    }
     const limit = 1 + below(3);
     const gone = expected.slice(0, limit).map(({ id }) => id);
     const isNarrow = length > 0 || ["lt", "lte", "filter"].some((one) => one in query);
