@@ -1,6 +1,7 @@
 /** The recipe "Records that expire", with sweeps and renewals at the same time. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { createTestServer } from "@titan/client/testing";
+import { REMOVE } from "@titan/collections";
 import { expect, onTestFinished, test } from "vitest";
 import { writeDocPrograms } from "../scripts/doc-programs.mjs";
 
@@ -47,12 +48,15 @@ test("sweeps delete exactly the expired records that were not renewed", async ()
   expect(await invites.verify()).toMatchObject({ records: 3, problems: [] });
 });
 
-test.each([null, undefined])("a record whose expiry is cleared with %s stays", async (ends) => {
+test.each([
+  [null, null],
+  [REMOVE, undefined],
+])("a record whose expiry is cleared with %s stays", async (cleared, ends) => {
   const server = createTestServer();
   onTestFinished(() => server.close());
   const { invites, find, sweep } = await loadRecipe(server.client({ timeoutMs: 120_000 }));
   await invites.put({ code: "kept", ends: new Date(0) });
-  await invites.patch("kept", { ends });
+  await invites.patch("kept", { ends: cleared });
   for (const wrong of [0, false, "", "1", 1_900_000_000])
     await expect(invites.patch("kept", { ends: wrong })).rejects.toThrow("ends");
   expect([await sweep(), await find("kept")]).toEqual([0, { code: "kept", ends }]);

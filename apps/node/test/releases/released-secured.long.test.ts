@@ -100,7 +100,7 @@ describe.each(releasesWith("secured"))("of release $version", ({ commit }) => {
       const source = await startRecorded(nodes, "stopped", stopped);
       await using from = connect(source.address, { token: stopped.token });
       await from.put("today", "added");
-      await backup(from, chain[2]!, { base: chain[1]! });
+      await backup(from, chain[2]!, { base: chain[1]!, encryption: false });
       const { address } = await nodes.start({ nodeId: "restored" });
       await using client = connect(address, { token: stopped.token });
       await restore(client, chain);
