@@ -165,7 +165,8 @@ export class RaftCore {
   /**
    * Asks for an index that a linearizable read has to wait for. The answer comes in
    * `Ready.readStates` with the same context, or never: reads are lost with messages and with
-   * leaders, so ask again after a while, with a context not used before.
+   * leaders, so ask again after a while. An answer holds only for reads that began before its
+   * context was first used, so later reads need a new one.
    * @param context safe integer of the caller's choice
    * @throws RaftError `RAFT_NO_LEADER`, `RAFT_READ_BACKLOG_FULL`
    */

@@ -3,9 +3,12 @@
  * ReadIndex request, to the Raft core or in a shared probe (see `shared-probes.ts`). Its reads may be
  * served once this member has applied the resulting index.
  *
- * All reads that arrive between two *passes* (the host's batches of work) share a round. Each request,
- * including a retry, gets a new number, its `context`. The numbers start at a random value, so that a
- * response cannot be mistaken for that of another request, even after a restart (etcd issue 20418).
+ * All reads that arrive between two *passes* (the host's batches of work) share a round. Each round
+ * gets a new number, its `context`. The numbers start at a random value, so that a response cannot be
+ * mistaken for that of another round, even after a restart (etcd issue 20418).
+ *
+ * A retry keeps the number, so a response counts however late it is. That is safe, because no read
+ * joins a round after its first request. One retry serves all earlier rounds too, whose reads are older.
  *
  * At most `maxPendingReads` reads may wait.
  */
@@ -31,7 +34,11 @@ interface Waiter {
 
 interface Round {
   readonly askedMs: number;
-  readonly waiters: readonly Waiter[];
+  /** When the round, or a later one in its place, was last retried. */
+  retriedMs?: number;
+  /** Its retry stands for all earlier rounds too. */
+  coversEarlier?: boolean;
+  waiters: readonly Waiter[];
 }
 
 /** A round that may be served once `index` is applied. */
@@ -47,6 +54,7 @@ export function firstContext(random: Random): number {
 export class Reads {
   readonly #group: HostedGroup;
   #gathering: Waiter[] = [];
+  /** The unanswered rounds, oldest first. */
   readonly #rounds = new ChurnMap<number, Round>();
   #confirmed: Confirmed[] = [];
   #count = 0;
@@ -88,20 +96,21 @@ export class Reads {
 
   /** Like `submit`, but leaves it to the caller to confirm the round. @returns its context */
   beginRound(nowMs: number): number {
-    const waiters = this.#gathering;
+    const context = this.#nextContext;
+    this.#nextContext += 1;
+    this.#rounds.set(context, { askedMs: nowMs, waiters: this.#gathering });
     this.#gathering = [];
-    return this.#addRound(waiters, nowMs);
+    return context;
   }
 
   /** Passes a round to the core, unless it has ended. */
   ask(context: number): void {
-    const waiters = this.#rounds.get(context)?.waiters;
-    if (waiters === undefined) return;
+    if (!this.#rounds.has(context)) return;
     try {
       this.#group.core.readIndex(context);
     } catch (error) {
       if (!isRaftError(error) || error.code === "RAFT_INVARIANT") throw error;
-      this.#rounds.delete(context);
+      const waiters = this.#take(context).flatMap((round) => round.waiters);
       this.#count -= countOf(waiters);
       const refusal = explained(this.#group, error);
       for (const { reject } of waiters) reject(refusal);
@@ -110,11 +119,10 @@ export class Reads {
 
   /** Records the read index of a round. */
   confirm(context: number, index: LogIndex, applied: LogIndex): void {
-    const round = this.#rounds.get(context);
-    // The round has been retried under another number, or has already been answered.
-    if (round === undefined) return;
-    this.#rounds.delete(context);
-    this.#confirmed.push({ index, askedMs: round.askedMs, waiters: round.waiters });
+    const rounds = this.#take(context);
+    // The round has timed out, or has already been answered.
+    if (rounds.length === 0) return;
+    for (const { askedMs, waiters } of rounds) this.#confirmed.push({ index, askedMs, waiters });
     this.release(applied);
   }
 
@@ -141,17 +149,19 @@ export class Reads {
       .map((read) => ({ ...read, waiters: this.#withoutExpired(read.waiters, nowMs) }))
       .filter(({ waiters }) => waiters.length > 0);
     const { electionTicks, tickMs } = this.#group.host.options;
-    const again: Waiter[] = [];
-    for (const [context, { askedMs, waiters }] of this.#rounds.entries()) {
-      const left = this.#withoutExpired(waiters, nowMs);
-      if (left.length > 0 && nowMs - askedMs < electionTicks * tickMs) {
-        this.#rounds.set(context, { askedMs, waiters: left });
-        continue;
+    let newestOverdue: [number, Round] | undefined;
+    for (const [context, round] of this.#rounds.entries()) {
+      round.waiters = this.#withoutExpired(round.waiters, nowMs);
+      if (round.waiters.length === 0) this.#rounds.delete(context);
+      else if (nowMs - (round.retriedMs ?? round.askedMs) >= electionTicks * tickMs) {
+        round.retriedMs = nowMs;
+        newestOverdue = [context, round];
       }
-      this.#rounds.delete(context);
-      again.push(...left);
     }
-    if (again.length > 0) this.ask(this.#addRound(again, nowMs));
+    if (newestOverdue === undefined) return;
+    const [context, round] = newestOverdue;
+    round.coversEarlier = true;
+    this.ask(context);
   }
 
   rejectAll(error: Error): void {
@@ -164,11 +174,15 @@ export class Reads {
     for (const { reject } of waiters) reject(error);
   }
 
-  #addRound(waiters: readonly Waiter[], nowMs: number): number {
-    const context = this.#nextContext;
-    this.#nextContext += 1;
-    this.#rounds.set(context, { askedMs: nowMs, waiters });
-    return context;
+  /** Removes the rounds that a response settles: its own, and after a retry all earlier ones. */
+  #take(context: number): Round[] {
+    const round = this.#rounds.get(context);
+    if (round === undefined) return [];
+    this.#rounds.delete(context);
+    if (round.coversEarlier !== true) return [round];
+    const earlier = [...this.#rounds.entries()].filter(([other]) => other < context);
+    for (const [other] of earlier) this.#rounds.delete(other);
+    return [...earlier.map(([, one]) => one), round];
   }
 
   #withoutExpired(waiters: readonly Waiter[], nowMs: number): Waiter[] {
