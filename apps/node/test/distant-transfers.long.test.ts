@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect as connectHttp2 } from "node:http2";
 import { join } from "node:path";
-import { type ClientOptions, TitanClient } from "@titan/client";
+import { type ClientOptions, type Clock, TitanClient } from "@titan/client";
 import { backup, restore } from "@titan/client/backup";
 import { TcpProxy, TestAuthority, waitUntil } from "@titan/testkit";
 import { expect, onTestFinished, test } from "vitest";
@@ -15,14 +15,30 @@ import { bytes, connect, withDirectory, withNode } from "./support/test-node.js"
 
 const MEGABYTE = randomBytes(1_000_000);
 
-function clientOf(address: string, options: Pick<ClientOptions, "tls" | "interceptors"> = {}) {
-  const client = new TitanClient({
-    ...options,
-    endpoints: [address],
-    discovery: false,
-    values: "bytes",
-    timeoutMs: 60_000,
-  });
+/** With it, `putMany` does not take a busy machine or a held answer for a queue on the link. */
+const STOPPED_CLOCK: Clock = {
+  monotonicMs: () => 0,
+  schedule(delayMs, callback) {
+    const timer = setTimeout(callback, delayMs);
+    return () => clearTimeout(timer);
+  },
+};
+
+function clientOf(
+  address: string,
+  options: Pick<ClientOptions, "tls" | "interceptors"> = {},
+  ports: { clock?: Clock } = {},
+) {
+  const client = new TitanClient(
+    {
+      ...options,
+      endpoints: [address],
+      discovery: false,
+      values: "bytes",
+      timeoutMs: 60_000,
+    },
+    ports,
+  );
   onTestFinished(() => client.close());
   return client;
 }
@@ -62,7 +78,7 @@ test("an upload of 1 MB takes one round trip, as a put, as many puts and in plai
     const [link, observer] = [await linkTo(node.address), clientOf(node.address)];
     const [single, many, plain] = [
       clientOf(link.address),
-      clientOf(link.address),
+      clientOf(link.address, {}, { clock: STOPPED_CLOCK }),
       connect(link.address),
     ];
     const value = MEGABYTE.subarray(0, 10_000);

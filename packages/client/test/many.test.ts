@@ -1,4 +1,5 @@
 import { setImmediate } from "node:timers/promises";
+import { LoadWindow } from "@titan/kv-common/load-window";
 import { ManualClock } from "@titan/platform/testing";
 import { Status } from "nice-grpc";
 import { expect, test } from "vitest";
@@ -70,13 +71,17 @@ test("the client's default timeout restarts after 5,000 puts, but a per-call tim
   const caller = {
     context: { clock },
     options: { timeoutMs: 6_000, maxConcurrentCalls: 1 },
+    loadWindow: new LoadWindow(clock),
     checkCallable() {},
     async call(_method: string, _put: unknown, { timeoutMs }: { timeoutMs: number }) {
       timeouts.push(timeoutMs);
       clock.nowMs += 1;
     },
   };
-  const puts = Array.from({ length: 5_001 }, (_, n) => ({ key: Buffer.from(`k${n}`) }));
+  const puts = Array.from({ length: 5_001 }, (_, n) => ({
+    key: Buffer.from(`k${n}`),
+    value: Buffer.of(),
+  }));
   await putAll(caller as never, puts as never, {});
   expect(timeouts.slice(-2)).toEqual([1_001, 6_000]);
   await putAll(caller as never, puts as never, { timeoutMs: 6_000 });
