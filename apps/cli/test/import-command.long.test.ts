@@ -132,6 +132,17 @@ describe("import", () => {
     expect([code, (await client.stored()).size, client.most]).toEqual([0, 5, 2]);
   });
 
+  test("sends only the smallest window before the first answer", async () => {
+    const client = heldClient();
+    const stdin = linesOf(100).replaceAll('"v"', `"${"x".repeat(10_000)}"`);
+    const ended = titan(["import"], { client, stdin });
+    while (client.most < 14) await turn();
+    for (let turns = 0; turns < 200; turns++) await turn();
+    expect(client.most).toBe(14);
+    const { code } = await client.serve(ended);
+    expect([code, (await client.stored()).size]).toEqual([0, 100]);
+  });
+
   test("stops reading its input while its puts are blocked", async () => {
     const client = heldClient();
     let given = 0;
@@ -306,11 +317,13 @@ describe("the progress of an import", () => {
     const path = join(scratch, "bar.ndjson");
     writeFileSync(path, linesOf(2));
     const stage = { isErrorTerminal: true };
-    const bar = await titan(["import", path], { ...stage, ports: { clock: new TickingClock() } });
+    // Each key reads the clock about three times, so it takes about a second.
+    const ticking = () => ({ clock: new TickingClock(400) });
+    const bar = await titan(["import", path], { ...stage, ports: ticking() });
     expect(bar.stderr).toContain("\r\u001b[K[########################]  100%  1 key  1/s\r");
     expect(bar.stderr.endsWith("\r\u001b[K")).toBe(true);
     expect(bar.stdout).toBe("OK: Imported 2 keys\n");
-    const ports = { clock: new TickingClock() };
+    const ports = ticking();
     const count = await titan(["import"], { ...stage, stdin: linesOf(2), ports });
     expect(count.stderr).toContain("\r\u001b[K2 keys  50 bytes  1/s");
     const quiet = await titan(["import", path], { ports });

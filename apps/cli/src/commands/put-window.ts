@@ -1,6 +1,6 @@
 /**
- * Runs the puts of an import concurrently, with limits on their number and bytes. Puts of the same
- * key keep their input order. It does not use `putMany`, which cannot say which entry failed; the SDK
+ * Runs the puts of an import concurrently, within the `LoadWindow` that `putMany` uses. Puts of the
+ * same key keep their input order. It does not use `putMany`, which cannot say which entry failed; the SDK
  * still batches the puts of one event loop iteration. An entry's *deadline* is its absolute expiry
  * time. The server takes a relative TTL, so that is shortened by the put's expected latency, the
  * *lead*.
@@ -8,13 +8,14 @@
 
 import type { QuorumOptions } from "@titan/client";
 import { type ImportEntry, KeyMemory, type Position } from "@titan/kv-common/import";
+import { Load, LoadWindow } from "@titan/kv-common/load-window";
 import { isClientError } from "../failure.js";
 import type { CommandContext } from "../parse/command.js";
 import type { ByteClient, Clock } from "../ports.js";
 import type { SiblingLines } from "./sibling-lines.js";
 
 const MAX_PUTS = 512;
-/** Most bytes of keys and values in flight. A larger entry is sent alone. */
+/** Most bytes of keys and values in flight, however wide the window. A larger entry is sent alone. */
 const MAX_BYTES = 8 * 1024 * 1024;
 /** An entry is written again if it might otherwise expire more than this long after its deadline. */
 const MAX_LATENESS_MS = 100;
@@ -32,9 +33,8 @@ export class PutWindow {
   expired = 0;
   /** The failed writes. The list stays short, because no put starts after the first failure. */
   readonly failures: { readonly at: Position; readonly error: unknown }[] = [];
-  // Invariant: `bytes` is the sum of the entries whose keys are in `inFlight`.
   readonly #inFlight = new Set<string>();
-  #bytes = 0;
+  readonly #load: Load;
   readonly #written = new KeyMemory();
   /** The delay that is expected of the next put. */
   #leadMs = 0;
@@ -45,6 +45,7 @@ export class PutWindow {
 
   constructor(client: ByteClient, call: CommandContext["call"] & QuorumOptions, clock: Clock) {
     this.#clock = clock;
+    this.#load = new Load(new LoadWindow(clock));
     this.#client = client;
     this.#call = call;
   }
@@ -84,10 +85,10 @@ export class PutWindow {
 
   #track(name: string, bytes: number, write: Promise<unknown>): void {
     this.#inFlight.add(name);
-    this.#bytes += bytes;
+    const round = this.#load.begin(bytes);
     void write.then(() => {
       this.#inFlight.delete(name);
-      this.#bytes -= bytes;
+      this.#load.end(bytes, round, this.hasFailed);
       this.#wake();
     });
   }
@@ -104,7 +105,8 @@ export class PutWindow {
   #hasRoomFor(name: string, bytes: number): boolean {
     const { size } = this.#inFlight;
     if (size === 0) return true;
-    return size < MAX_PUTS && this.#bytes + bytes <= MAX_BYTES && !this.#inFlight.has(name);
+    if (this.#load.isFull || this.#load.bytes + bytes > MAX_BYTES) return false;
+    return size < MAX_PUTS && !this.#inFlight.has(name);
   }
 
   #untilNext(): Promise<void> {
