@@ -55,6 +55,11 @@ function puts(stage: Stage, everyMs: number): void {
   repeat(stage, writer, "steady puts", everyMs, (key) => writer.sdk.put(key, "value"));
 }
 
+function gets(stage: Stage, everyMs: number): void {
+  const reader = stage.client("reader");
+  repeat(stage, reader, "steady gets", everyMs, (key) => reader.sdk.get(key));
+}
+
 /** Each region has a reader, which knows only the nodes beside it. */
 function staleReads(stage: Stage): void {
   for (let region = 0; region < stage.plan.regions; region++) {
@@ -160,5 +165,6 @@ export const LOADS: Record<LoadName, (stage: Stage) => Promise<void> | void> = {
   bulk(stage) {
     bulk(stage);
     puts(stage, 250);
+    gets(stage, 250);
   },
 };
