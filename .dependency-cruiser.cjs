@@ -43,8 +43,8 @@ const COMMON_LAYERS = [
   "scheduling",
   "update",
   "transaction",
-  "adapters",
   "import",
+  "adapters",
 ];
 /** The queue is above all of these, and takes its types from the main entry point. */
 const COLLECTION_LAYERS = ["model", "format", "records", "maintenance"];

@@ -91,13 +91,6 @@ export function driverMethods(
   const stringKeys = text.view({ keys: "string" });
   const watches = new Set<AbortController>();
   const clears = new Clears();
-  const managedKeys = (): ManagedKeys => new ManagedKeys((key) => bytes.get(key));
-  const ttlMsOf = (own?: CallSettings, common?: CallSettings): number | undefined => {
-    const [ownTtl, commonTtl] = [ttlOf(own), ttlOf(common)];
-    const seconds = ownTtl ?? commonTtl ?? options.ttl ?? 0;
-    const ttlMs = seconds * 1_000;
-    return ttlMs === 0 || ttlMs === Number.POSITIVE_INFINITY ? undefined : Math.ceil(ttlMs);
-  };
   return {
     hasItem: async (key) => (await bytes.get(prefix + key)) !== undefined,
     getItem: async (key) => (await text.get(prefix + key)) ?? null,
@@ -108,20 +101,20 @@ export function driverMethods(
       return keys.map((key, at) => ({ key, value: values[at] ?? null }));
     },
     async setItem(key, value, settings) {
-      const ttlMs = ttlMsOf(settings);
+      const ttlMs = ttlMsOf(options, settings);
       if (clears.pending) await clears.pending;
       await text.put(prefix + key, value, { ttlMs });
     },
     async setItems(items, settings) {
       const latest = new Map(mapList(items, "items", (item) => [item.key, { ...item }] as const));
       const entries = Array.from(latest.values(), ({ key, value, options: own }) => {
-        return { key: prefix + key, value, ttlMs: ttlMsOf(own, settings) };
+        return { key: prefix + key, value, ttlMs: ttlMsOf(options, own, settings) };
       });
       if (clears.pending) await clears.pending;
       await text.putMany(entries);
     },
     async setItemRaw(key, value, settings) {
-      const [raw, ttlMs] = [toBytes(value), ttlMsOf(settings)];
+      const [raw, ttlMs] = [toBytes(value), ttlMsOf(options, settings)];
       // The caller may reuse its buffer while the write waits.
       const stored = clears.pending ? Uint8Array.from(raw) : raw;
       if (clears.pending) await clears.pending;
@@ -137,37 +130,68 @@ export function driverMethods(
       return entry.ttlMs === undefined ? {} : { ttl: Math.ceil(entry.ttlMs / 1_000) };
     },
     async getKeys(below = "") {
-      const keys: string[] = [];
-      const range = { prefix: owned(below) };
-      const stored = continuingScan<string>((gt) => stringKeys.keys({ ...range, gt }));
-      const managed = managedKeys();
-      for await (const key of stored) {
-        if (!(await managed.has(key))) keys.push(key.slice(prefix.length));
-      }
-      return keys;
+      return listKeys(text, owned(below), prefix);
     },
     async clear(below = "") {
       const range = { prefix: owned(below) };
-      await clears.run(async () => {
-        const managed = managedKeys();
-        const byteKeys = text.view({ keys: "bytes" });
-        const stored = continuingScan<Uint8Array>((gt) => byteKeys.keys({ ...range, gt }));
-        for await (const key of stored) await managed.has(key);
-        for (const [at, gap] of managed.gaps().entries()) {
-          try {
-            await text.deleteRange(withOvertaking({ ...range, ...gap }));
-          } catch (error) {
-            throw at > 0 ? partlyDone(error) : error;
-          }
-        }
-      });
+      await clears.run(() => clearRange(text, range, partlyDone));
     },
     async dispose() {
       for (const stop of watches) stop.abort();
       while (clears.pending) await clears.pending;
     },
-    watch: async (callback) => watchKeys(stringKeys, owned(""), managedKeys(), callback, watches),
+    watch: async (callback) =>
+      watchKeys(stringKeys, owned(""), managedKeysOf(text), callback, watches),
   };
+}
+
+function managedKeysOf(store: KeyValueStore<string>): ManagedKeys {
+  const bytes = store.view({ values: "bytes" });
+  return new ManagedKeys((key) => bytes.get(key));
+}
+
+/** The keys of a prefix, except those of collections and queues, without the driver's `base`. */
+async function listKeys(
+  store: KeyValueStore<string>,
+  prefix: string,
+  base: string,
+): Promise<string[]> {
+  const keys: string[] = [];
+  const [managed, stringKeys] = [managedKeysOf(store), store.view({ keys: "string" })];
+  for await (const key of continuingScan<string>((gt) => stringKeys.keys({ prefix, gt }))) {
+    if (!(await managed.has(key))) keys.push(key.slice(base.length));
+  }
+  return keys;
+}
+
+/** Deletes the keys of a prefix, except those of collections and queues. */
+async function clearRange(
+  store: KeyValueStore<string>,
+  range: { readonly prefix: string },
+  partlyDone: (error: unknown) => unknown,
+): Promise<void> {
+  const managed = managedKeysOf(store);
+  const byteKeys = store.view({ keys: "bytes" });
+  const stored = continuingScan<Uint8Array>((gt) => byteKeys.keys({ ...range, gt }));
+  for await (const key of stored) await managed.has(key);
+  for (const [at, gap] of managed.gaps().entries()) {
+    try {
+      await store.deleteRange(withOvertaking({ ...range, ...gap }));
+    } catch (error) {
+      throw at > 0 ? partlyDone(error) : error;
+    }
+  }
+}
+
+/** An item's own TTL goes before the call's, and that before the driver's. */
+function ttlMsOf(
+  options: DriverOptions,
+  own?: CallSettings,
+  common?: CallSettings,
+): number | undefined {
+  const [ownTtl, commonTtl] = [ttlOf(own), ttlOf(common)];
+  const ttlMs = (ownTtl ?? commonTtl ?? options.ttl ?? 0) * 1_000;
+  return ttlMs === 0 || ttlMs === Number.POSITIVE_INFINITY ? undefined : Math.ceil(ttlMs);
 }
 
 /** @throws TypeError for settings whose expiry or encryption would be ignored */

@@ -33,7 +33,8 @@ function run(path: Path, hasWindow: boolean) {
       loader.done += 1;
     }
     for (const loader of loaders.slice(0, 1 + nowMs / 1_000)) {
-      while (loader.inFlight < MAX_PUTS && !(hasWindow && loader.load.isFull)) {
+      while (loader.inFlight < MAX_PUTS) {
+        if (hasWindow && loader.load.isFull) break;
         freeAtMs = Math.max(freeAtMs, nowMs) + putBytes / bytesPerMs;
         const atMs = Math.ceil(freeAtMs + roundTripMs(nowMs, sent++));
         if (!answers.has(atMs)) answers.set(atMs, []);

@@ -81,10 +81,7 @@ function change(
 ): MapChange {
   // This is temporary: the leader is about to commit the initial map.
   if (map === undefined) throw refuse("NO_LEADER", "the cluster is being founded");
-  if ("ifEpoch" in command && command.ifEpoch !== undefined && command.ifEpoch !== map.epoch) {
-    const message = `the map has changed: it has epoch ${map.epoch}, not ${command.ifEpoch}`;
-    throw refuse("CLUSTER_STATE", message, { epoch: String(map.epoch) });
-  }
+  if ("ifEpoch" in command) checkEpoch(map, command.ifEpoch);
   switch (command.type) {
     case "add-node":
       return addNode(map, command);
@@ -146,6 +143,12 @@ function change(
     case "raise-feature-level":
       return raiseLevel(map, command.level);
   }
+}
+
+function checkEpoch({ epoch }: ClusterMap, expected: number | undefined): void {
+  if (expected === undefined || expected === epoch) return;
+  const message = `the map has changed: it has epoch ${epoch}, not ${expected}`;
+  throw refuse("CLUSTER_STATE", message, { epoch: String(epoch) });
 }
 
 function addNode(
