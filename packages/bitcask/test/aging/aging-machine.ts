@@ -14,7 +14,10 @@ export class AgingMachine {
   readonly #options: InternalOptions;
   #machine: Machine;
   #operations = 0;
-  /** The bytes that the current process read to open the store, apart from an image's fixed tables. */
+  /**
+   * The bytes that the current process read to open the store, apart from an image's fixed tables and
+   * from one pass over the data files that the opening has merged.
+   */
   openingBytes = 0;
   /** The bytes that merges have written to data files. */
   mergedBytes = 0;
@@ -44,8 +47,12 @@ export class AgingMachine {
       if (kind === "read" && !path.endsWith(IMAGE_NAME)) readBytes += length;
       if (kind === "write" && path.endsWith(".data.tmp")) this.mergedBytes += length;
     };
+    const dataFiles = this.fileSystem.paths().filter((path) => path.endsWith(".data"));
+    const sizes = dataFiles.map((path) => [path, this.fileSystem.contents(path).length] as const);
     const db = await this.#machine.open(overrides);
-    this.openingBytes = readBytes;
+    const remaining = new Set(this.fileSystem.paths());
+    for (const [path, size] of sizes) if (!remaining.has(path)) readBytes -= size;
+    this.openingBytes = Math.max(0, readBytes);
     return db;
   }
 

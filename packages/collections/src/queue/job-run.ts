@@ -136,7 +136,8 @@ export class JobRun implements IsolatedRun {
   async run(): Promise<void> {
     const { backoffMs, leaseMs } = this.#context;
     if (this.#plan.refusal !== undefined) return this.#reject(this.#plan.refusal);
-    if (!(await this.#lease()) || !(await this.#storeDefaults())) return;
+    if (!(await this.#lease())) return;
+    if (!(await this.#storeDefaults())) return;
     // If an outage delayed the claim, little or none of the lease is left, so renew it first.
     if (this.#leaseAgeMs() > leaseMs / 2 && !(await this.#lease())) return;
 
