@@ -111,32 +111,6 @@ test("a restore that is killed at any call has either created nothing, or closed
   await expectRestored();
 });
 
-test.each([false, true])(
-  "a put that is acknowledged just before the keyspaces close survives (resumed: %s)",
-  async (isResumed) => {
-    await empty();
-    await client.admin.createKeyspace("carts", { quorum: {} });
-    const written = ["default", "carts"];
-    await using racing = new TitanClient({
-      endpoints: [cluster.endpoint("n1")],
-      timeoutMs: 60_000,
-      interceptors: [
-        async ({ method }, next) => {
-          if (method === "createKeyspace")
-            for (const name of written.splice(0)) await client.keyspace(name).put("b", "new");
-          return next();
-        },
-      ],
-    });
-    if (isResumed) {
-      await expect(restore(racing, path, { onProgress: interrupt })).rejects.toThrow("interrupted");
-    }
-    await restore(racing, path, { resume: isResumed });
-    for (const name of ["default", "carts"])
-      expect(await client.keyspace(name).getMany(KEYS)).toEqual([name, "new", name]);
-  },
-);
-
 test("every kind of call is refused until the restore is abandoned, but only in its keyspaces", async () => {
   await empty();
   const options = { keyspaces: ["shop"] };

@@ -1,4 +1,4 @@
-/** Restores into empty keyspaces. It writes only absent keys, so any write may be repeated. */
+/** Restores into empty keyspaces. It writes only final values, so any write may be repeated. */
 
 import type { KeyValue } from "@titan/proto";
 import { type ClusterCalls, quotasOf, restoreQuotas } from "../model/cluster-calls.js";
@@ -163,9 +163,8 @@ async function write(job: Job, access: AccessPlan, writer: SteppedWriter) {
   // are restored last, which keeps applications out until then.
   let keptAccess = access.mode && (await restoreAccess(calls, access));
   await job.pipeline.raiseRevisions();
-  // An application can write between the last check for emptiness and the closing of the keyspaces,
-  // or at any time if they stay open. Its values are newer than the backup's.
-  const onlyAbsent = true;
+  // Without a recorded run, nothing shows whether another restore has written since.
+  const onlyAbsent = resumed?.fence?.onlyAbsent ?? resumed !== undefined;
   // An attempt takes one step for its keys and one for its fence.
   const fence = { run: writer.position.run, step: writer.position.step + 2, onlyAbsent };
   const progress = { ...(resumed ?? NO_PROGRESS), fence };

@@ -31,8 +31,7 @@ export interface Checkpoint {
   newestKeyspace?: number | undefined;
   /**
    * The writer's run number, and the last step that an attempt may have used; see
-   * `stepped-writer.ts`. Absent in the checkpoints of releases up to 0.2.0. `onlyAbsent` is for an
-   * earlier release that resumes the restore.
+   * `stepped-writer.ts`. Absent in the checkpoints of releases up to 0.2.0.
    */
   fence?: { run: number; step: number; onlyAbsent: boolean } | undefined;
 }
