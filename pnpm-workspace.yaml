@@ -9,36 +9,35 @@ linkWorkspacePackages: true
 
 # One version of each dependency; packages refer to it as "catalog:".
 catalog:
-  "@asteasolutions/zod-to-openapi": ^9.1.0
-  "@bufbuild/buf": 1.75.0
+  "@asteasolutions/zod-to-openapi": ^9.3.0
+  "@bufbuild/buf": 1.76.0
   "@bufbuild/protobuf": ^2.17.0
-  "@fontsource-variable/inter": ^5.2.0
+  "@fontsource-variable/inter": ^6.0.3
   "@keyv/test-suite": 2.1.2
   "@noble/hashes": ^2.5.1
+  # A program that registers its tracer with an older API than ours would get no spans from Titan.
   "@opentelemetry/api": ^1.9.0
-  "@opentelemetry/exporter-trace-otlp-grpc": ^0.223.3
-  "@opentelemetry/exporter-trace-otlp-http": ^0.223.3
-  "@opentelemetry/exporter-trace-otlp-proto": ^0.223.3
-  "@opentelemetry/resources": ^2.12.2
-  "@opentelemetry/sdk-trace-base": ^2.12.2
-  "@peculiar/x509": ^3.1.0
+  "@opentelemetry/resources": ^3.2.0
+  "@opentelemetry/sdk-node": ^0.303.0
+  "@opentelemetry/sdk-trace": ^3.2.0
+  "@peculiar/x509": ^3.2.0
   "@preact/signals": ^2.12.0
-  "@tanstack/virtual-core": ^3.22.2
-  "@types/node": ^20.19.0
+  "@tanstack/virtual-core": ^3.22.6
+  "@types/node": ^26.6.13
   abstract-level: ^3.1.1
-  arktype: ^2.1.0
-  axe-core: ^4.14.1
+  arktype: ^3.0.11
+  axe-core: ^4.14.2
   classic-level: ^3.0.0
-  commander: ^14.0.3
+  commander: ^15.1.0
   devalue: ^6.0.4
-  esbuild: ^0.27.7
-  fast-check: ^4.10.2
+  esbuild: ^0.28.2
+  fast-check: ^5.0.1
   jsonc-parser: ^3.3.1
   keyv: ^5.6.0
-  # Keyv 6 asks for Node.js 22.19, which rules out `engineStrict`. Its tests pass on Node.js 20 too.
-  keyv-6: npm:keyv@^6.2.0
-  lmdb: ^3.5.6
-  nice-grpc: ^2.1.18
+  # The adapters support both versions of Keyv, and its test suite needs version 5.
+  keyv-6: npm:keyv@^6.3.0
+  lmdb: ^3.5.12
+  nice-grpc: ^2.2.0
   nice-grpc-common: ^2.0.4
   nice-grpc-server-health: ^2.0.20
   nice-grpc-web: ^3.3.11
@@ -46,23 +45,23 @@ catalog:
   openapi-typescript: ^7.13.0
   picocolors: ^1.1.1
   playwright-core: ^1.66.1
-  preact: ^10.27.0
+  preact: ^11.3.0
   protobufjs: ^8.8.1
   protobufjs-cli: ^2.7.1
   reflect-metadata: ^0.2.2
   rou3: ^1.0.0
   sql.js: ^1.17.0
   superjson: ^2.2.7
-  tape: ^5.10.2
-  ts-proto: 2.18.0
-  tsup: 8.5.1
-  typescript: 5.9.3
+  tape: ^5.12.0
+  ts-proto: 2.23.11
+  tsup: 9.0.0
+  typescript: 6.0.3
   unstorage: ^1.17.6
   uplot: ^1.6.32
   valibot: ^1.6.0
-  vitest: 4.1.12
-  workerd: 1.20261211.1
-  zod: ^4.6.7
+  vitest: 5.1.2
+  workerd: 1.20270101.1
+  zod: ^4.7.4
 
 # npm reads the root's package.json when it installs from a git URL, and knows neither "catalog:"
 # nor "workspace:". So that file names its tools' versions itself, and gets the commands from here.
@@ -73,15 +72,39 @@ packageExtensions:
       "@titan/cli": workspace:*
       "@titan/node": workspace:*
 
+# Keyv's suite is given our Vitest, so it needs no older copy of its own.
+overrides:
+  "@keyv/test-suite>@vitest/coverage-v8": "-"
+  "@keyv/test-suite>vitest": "catalog:"
+
 # Nothing is built from source at install: binaries come inside registry packages.
-onlyBuiltDependencies: []
+allowBuilds:
+  "@bufbuild/buf": false
+  classic-level: false
+  esbuild: false
+  lmdb: false
+  msgpackr-extract: false
+  protobufjs: false
+  sqlite3: false
+  workerd: false
 strictDepBuilds: false
-ignoredBuiltDependencies:
-  - "@bufbuild/buf"
-  - classic-level
-  - esbuild
-  - lmdb
-  - msgpackr-extract
-  - protobufjs
-  - workerd
 autoInstallPeers: true
+# pnpm waits a day before it installs a new release, except for these.
+minimumReleaseAgeExclude:
+  - "@aws-sdk/core@3.982.7"
+  - "@aws-sdk/credential-provider-env@3.972.97"
+  - "@aws-sdk/credential-provider-http@3.973.7"
+  - "@aws-sdk/credential-provider-ini@3.974.8"
+  - "@aws-sdk/credential-provider-login@3.973.7"
+  - "@aws-sdk/credential-provider-process@3.972.97"
+  - "@aws-sdk/credential-provider-sso@3.974.7"
+  - "@aws-sdk/credential-provider-web-identity@3.973.7"
+  - "@aws-sdk/nested-clients@3.998.15"
+  - "@aws-sdk/signature-v4-multi-region@3.996.58"
+  - "@aws-sdk/token-providers@3.1204.0"
+  - "@aws-sdk/types@3.975.5"
+  - "@aws-sdk/xml-builder@3.972.49"
+  - zod@4.7.4
+# The dependencies' instructions for coding agents are not linked into the checkout.
+skills:
+  dirs: []

@@ -23,7 +23,7 @@ export const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 /** The path of the native TypeScript compiler's script, to run with Node. */
 export const TSC = join(ROOT, "node_modules", "typescript-native", "bin", "tsc");
 const TURBO = join(ROOT, "node_modules", "turbo", "bin", "turbo");
-const PNPM_SCRIPT = "../pnpm/bin/pnpm.cjs";
+const PNPM_SCRIPT = "../pnpm/bin/pnpm.mjs";
 const INSTALL_STAMP = join(ROOT, "node_modules", ".titan-install");
 
 /** How much of a failed task's output is shown if none of it has been printed before. */
@@ -80,16 +80,13 @@ export function execute(command, args, options) {
 /**
  * Runs Node.js in the root with this terminal. Resolves with its exit code.
  * @param {(line: string) => void} [onLine] takes the standard output instead of the terminal
- * @param {{ path?: string }} [options] `path` is a folder in which the process and its descendants
- *   search for programs first
  */
-export function runNode(args, onLine, { path } = {}) {
-  const search = path && { PATH: `${path}${delimiter}${process.env.PATH}` };
+export function runNode(args, onLine) {
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, args, {
       cwd: ROOT,
       stdio: ["inherit", onLine === undefined ? "inherit" : "pipe", "inherit"],
-      env: { ...process.env, ...QUIET, ...search },
+      env: { ...process.env, ...QUIET },
     });
     if (onLine !== undefined) readToEnd(child, onLine);
     // Kill the child when this process exits, or a build would keep running.
@@ -140,11 +137,11 @@ export function turbo(...args) {
 /**
  * Runs tasks that check something. If one fails, the output ends with what it printed.
  * @param {string[]} args for `turbo run`
- * @param {{ path?: string, print?: (line: string) => void }} [options] `print`
+ * @param {{ print?: (line: string) => void }} [options] `print`
  *   takes every line instead of the terminal, also those of cached tasks
  * @returns {Promise<{ code: number, causes: string[] }>} `causes` has a few lines that say what failed
  */
-export async function turboChecks(args, { print, ...options } = {}) {
+export async function turboChecks(args, { print } = {}) {
   const failed = new FailedOutput(print === undefined ? undefined : HIDDEN_LINES);
   const output = [`--output-logs=${print ? "full" : "new-only"}`, "--log-order=grouped"];
   if (process.stdout.isTTY) output.push("--color");
@@ -153,7 +150,7 @@ export async function turboChecks(args, { print, ...options } = {}) {
     failed.add(line);
   };
   pnpmScript();
-  const code = await runNode([TURBO, "run", ...output, ...args], onLine, options);
+  const code = await runNode([TURBO, "run", ...output, ...args], onLine);
   for (const line of failed.lines()) console.log(line);
   return { code, causes: failed.causes() };
 }

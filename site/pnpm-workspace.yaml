@@ -1,4 +1,4 @@
 # Keeps this folder out of the repository's workspace.
-ignoredBuiltDependencies:
-  - esbuild
+allowBuilds:
+  esbuild: false
 engineStrict: true

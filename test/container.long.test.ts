@@ -2,7 +2,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { createServer as createHttp2Server } from "node:http2";
+import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
@@ -127,7 +127,7 @@ describe("the container's health check", () => {
 
   test("passes once the node reports that it is serving on its configured port", async () => {
     let status = 2;
-    const server = createHttp2Server().on("stream", (stream) => {
+    const server = createHttp2Server().on("stream", (stream: ServerHttp2Stream) => {
       stream.respond({ ":status": 200, "content-type": "application/grpc" });
       stream.end(Buffer.from([0, 0, 0, 0, 2, 8, status]));
     });

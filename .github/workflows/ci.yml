@@ -24,7 +24,7 @@ jobs:
     timeout-minutes: 90
     # .ci/run installs Debian packages, and its tests create network and mount namespaces.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v5

@@ -23,7 +23,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
       - run: node scripts/release/publish.mjs --check
       - id: project
         run: node scripts/release/metadata.mjs >> "$GITHUB_OUTPUT"
@@ -44,10 +44,9 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      # Trusted publishing needs npm 11.5.1, which is newer than that of Node.js 22.
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
       - run: npm run task -- build '//#pack-check'
       - run: node scripts/release/publish.mjs
 
@@ -127,7 +126,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
       - run: node scripts/release/release-notes.mjs > notes.md
       # An earlier run of this workflow may have created the release.
       - run: |

@@ -2,12 +2,12 @@
 import { join, resolve } from "node:path";
 import { Bitcask, type KeyValueStore } from "@titan/bitcask";
 import { optionsFromEnv, TitanClient } from "@titan/client";
-import { openCafe } from "./orders.js";
-import { listen } from "./server.js";
+import { openCafe } from "./orders.ts";
+import { listen } from "./server.ts";
 
 const directory = resolve("cafe-data");
 // This file runs from dist/.
-const publicDirectory = join(import.meta.dirname, "../public");
+const publicDirectory = join(import.meta.dirname, "public");
 const cluster = optionsFromEnv();
 
 await using db: KeyValueStore<string> =

@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
-import { type Cafe, NewOrder } from "./orders.js";
+import { type Cafe, NewOrder } from "./orders.ts";
 
 export interface Site {
   readonly cafe: Cafe;

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { respond, type Site } from "./routes.js";
+import { respond, type Site } from "./routes.ts";
 
 /** Disposal ends the streams, and lets the other requests finish. */
 export interface WebServer extends AsyncDisposable {

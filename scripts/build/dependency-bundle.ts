@@ -62,7 +62,7 @@ export function dependencyBundle(bundle: DependencyBundle): Plugin {
           bundle: true,
           format: "cjs",
           platform: "node",
-          target: "node20",
+          target: "node26",
           mainFields: ["module", "main"],
           external,
           define,

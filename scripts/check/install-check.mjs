@@ -22,10 +22,10 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, delimiter, join, resolve as resolvePath } from "node:path";
+import { basename, join, resolve as resolvePath } from "node:path";
 import { pathToFileURL } from "node:url";
 import { stripVTControlCharacters } from "node:util";
-import { buildRelease, canBuildRelease } from "../../test/released/build-release.mjs";
+import { buildRelease, canBuildRelease, pnpmOf } from "../../test/released/build-release.mjs";
 import { readReleases } from "../project.mjs";
 import { manifestFor, PUBLISHED, pack, withDependencies } from "../release/published.mjs";
 import { execute, pnpmScript, ROOT, TSC } from "../toolchain.mjs";
@@ -38,9 +38,9 @@ const DOCUMENTED_ENDPOINT = /\b(127\.0\.0\.1|localhost):7420\b/g;
 const LIBRARIES = ["bitcask", "raft", "ring", "versions", "proto", "client", "collections"];
 /** The compiler that most users have. It is slow, so it checks one of the installations. */
 const USERS_TSC = join(ROOT, "node_modules", "typescript", "bin", "tsc");
-const YARN = ["--yes", "--prefer-offline", "--package", "@yarnpkg/cli-dist@4.10.3", "yarn"];
+const YARN = ["--yes", "--prefer-offline", "--package", "@yarnpkg/cli-dist@4.19.0", "yarn"];
 const WITH_YARN_1 = ["--yes", "--prefer-offline", "--package", "yarn@1.22.22"];
-const JEST = ["jest@30.2.0", "jest-environment-jsdom@30.2.0"];
+const JEST = ["jest@30.5.2", "jest-environment-jsdom@30.5.2"];
 const GIT_URL = `git+${pathToFileURL(ROOT).href}`;
 const GIT_DIR = execute("git", ["rev-parse", "--git-common-dir"], { cwd: ROOT, encoding: "utf8" });
 const ENV = {
@@ -195,22 +195,6 @@ function overridesFor(tarballs) {
   );
 }
 
-/**
- * Returns the PATH with Node.js 20 first. If that version is missing, only runs outside CI
- * continue.
- */
-function pathWithNode20() {
-  const folders = process.env.PATH.split(delimiter);
-  const found = folders.find((folder) => {
-    const node = join(folder, "node");
-    return existsSync(node) && run(ROOT, node, "--version").startsWith("v20.");
-  });
-  if (found !== undefined) return [found, ...folders].join(delimiter);
-  ok(!process.env.TITAN_REQUIRE_NODE_20, "Node.js 20 is not on the PATH");
-  console.log(`Node.js 20 is not on the PATH, so the README is followed with ${process.version}.`);
-  return process.env.PATH;
-}
-
 /** The README's commands that create a project, its first program, and what that prints. */
 function readmeSteps(clone) {
   const steps =
@@ -250,7 +234,6 @@ function followReadme(folder) {
   const clone = join(folder, "with spaces/titan-main");
   const [logs, moved] = ["logs", "app"].map((path) => join(folder, path));
   const variables = {
-    PATH: pathWithNode20(),
     npm_config_logs_dir: logs,
     npm_config_logs_max: "99",
   };
@@ -292,7 +275,7 @@ async function mixWithLastRelease(folder, tarballs) {
   const released = buildRelease(commit).folder;
   const filters = ["@titan/collections", ...stores].map((name) => `--filter=${name}`);
   const flags = ["--config.ignore-scripts=true", "--pack-destination", folder, "--json"];
-  const packed = run(released, process.execPath, pnpmScript(), ...filters, "pack", ...flags);
+  const packed = run(released, "npx", ...pnpmOf(released), ...filters, "pack", ...flags);
   const last = { root: released, files: JSON.parse(packed).map(({ filename }) => filename) };
   const current = { root: ROOT, files: tarballs };
   const tarballOf = ({ files }, name) =>
@@ -400,8 +383,8 @@ const WAYS = {
     const urls = ["packages/bitcask", "apps/node"].map(
       (path) => `${GIT_URL}#${commit}&path:${path}`,
     );
-    const onlyBuiltDependencies = urls.map((url) => `@titan/${basename(url)}@${url}`);
-    pnpmAdd(folder, { onlyBuiltDependencies }, ...urls);
+    const allowed = urls.map((url) => [`@titan/${basename(url)}@${url}`, true]);
+    pnpmAdd(folder, { allowBuilds: Object.fromEntries(allowed) }, ...urls);
     return use(folder, { libraries: ["bitcask"] });
   },
   mixed: mixWithLastRelease,

@@ -8,8 +8,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { execute } from "../toolchain.mjs";
 
-/** Later versions need Node.js 22. */
-const VERDACCIO = ["--yes", "--prefer-offline", "--package", "verdaccio@6.8.0"];
+const VERDACCIO = ["--yes", "--prefer-offline", "--package", "verdaccio@6.10.4"];
 const START_TIMEOUT_MS = 120_000;
 
 async function freePort() {

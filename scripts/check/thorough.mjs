@@ -4,8 +4,7 @@
  * cluster's safety. `--part=system` has fresh seeds, further chaos suites, all ways to install, and
  * the deployments. Without `--part`, both run.
  *
- * `--deployment` adds the tests that need root and the programs of `.ci/install`. The variable
- * `NEWER_NODE_BIN` names the folder of a second Node.js, which runs some of the jobs.
+ * `--deployment` adds the tests that need root and the programs of `.ci/install`.
  */
 import { availableParallelism } from "node:os";
 import { canBuildRelease } from "../../test/released/build-release.mjs";
@@ -19,7 +18,6 @@ const options = given.filter((option) => !["--deployment", `--part=${part}`].inc
 const only = (task, ...names) => [task, ...names.map((name) => `--filter=@titan/${name}`)];
 const except = (task, ...names) => [task, ...names.map((name) => `--filter=!@titan/${name}`)];
 
-const onNewerNode = (job) => Object.assign(job, { path: process.env.NEWER_NODE_BIN });
 const withArguments = (job, ...words) => Object.assign(job, { passed: ["--", ...words] });
 
 /** The libraries whose long tests share one job of the first phase. */
@@ -44,29 +42,27 @@ const DEPLOYMENT = ["//#test:runtimes", "//#test:kubernetes", "test:browser", "/
 const PARTS = {
   packages: {
     virtualTime: [
-      onNewerNode(only("test:long", "bitcask")),
-      onNewerNode(only("test:long", "sim")),
-      onNewerNode(only("test:long", ...SIMULATED_LIBRARIES)),
+      only("test:long", "bitcask"),
+      only("test:long", "sim"),
+      only("test:long", ...SIMULATED_LIBRARIES),
       ["//#pack-check"],
     ],
     realTime: [
-      onNewerNode(only("test:long", "node")),
-      onNewerNode(only("test:long", "backend-tests")),
+      only("test:long", "node"),
+      only("test:long", "backend-tests"),
       except("test:long", ...WITH_OWN_JOB),
       ["//#test:docs:long"],
       ["test:memory"],
-      onNewerNode(only("test:long", "examples")),
+      only("test:long", "examples"),
       withArguments(["//#install-check"], "npm-tarballs"),
       ["test:chaos"],
       ["test:kills"],
-      // Node.js 24 has a new AsyncLocalStorage, so these tests run on both versions.
-      withArguments(only("test:long", "backend-tests"), "async-context"),
     ],
   },
   system: {
     virtualTime: [
-      onNewerNode(only("test:thorough", "sim")),
-      onNewerNode(except("test:thorough", "node", "sim")),
+      only("test:thorough", "sim"),
+      except("test:thorough", "node", "sim"),
       ["//#test:site"],
     ],
     realTime: [
@@ -94,7 +90,7 @@ async function runPhase(jobs) {
       if (failed() && !options.includes("--continue")) return;
       const start = performance.now();
       const args = [...job, "--only", "--concurrency=1", ...options, ...(job.passed ?? [])];
-      const result = await turboChecks(args, { path: job.path });
+      const result = await turboChecks(args);
       results.push({ job, ...result, seconds: Math.round((performance.now() - start) / 1000) });
     }
   };

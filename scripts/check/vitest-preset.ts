@@ -3,7 +3,6 @@
  * `--mode quick` leaves out the files `*.long.test.ts`, and `--mode long` runs only those.
  */
 import { join } from "node:path";
-import { setFlagsFromString } from "node:v8";
 import { defineConfig, type TestUserConfig } from "vitest/config";
 
 interface PresetOptions extends TestUserConfig {
@@ -25,20 +24,11 @@ const FEWER_COLLECTIONS = [
   "--no-flush-bytecode",
   "--no-memory-reducer",
   "--single-threaded-gc",
+  "--external-memory-accounted-in-global-limit",
 ];
 
-/** Most functions run too briefly in a test to repay the time of Node.js 20's optimizing compiler. */
-const LATER_OPTIMIZATION = "--interrupt-budget=2000000";
-
-const NODE_VERSION = Number.parseInt(process.versions.node, 10);
-/** V8 refuses flags that it does not know, so only the versions that CI uses get any. */
-export const WORKER_FLAGS: string[] =
-  {
-    20: [...FEWER_COLLECTIONS, LATER_OPTIMIZATION],
-    24: [...FEWER_COLLECTIONS, "--external-memory-accounted-in-global-limit"],
-  }[NODE_VERSION] ?? [];
-// The process that reads this file transforms the sources for the workers.
-if (NODE_VERSION === 20) setFlagsFromString(LATER_OPTIMIZATION);
+/** V8 refuses flags that it does not know, so only the version that CI uses gets any. */
+export const WORKER_FLAGS: string[] = process.version.startsWith("v26.") ? FEWER_COLLECTIONS : [];
 
 const ALL = ["src/**/*.test.ts", "test/**/*.test.ts"];
 const LONG = ["{src,test}/**/*.long.test.ts"];

@@ -9,7 +9,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { pnpmScript, ROOT } from "../../scripts/toolchain.mjs";
+import { execute, ROOT } from "../../scripts/toolchain.mjs";
 
 /** Raise the number when `build` changes what it produces, because builds outlive the checkout. */
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "titan-releases-2");
@@ -79,12 +79,21 @@ function extract(commit, folder) {
   return git("ls-files");
 }
 
+/** The arguments with which npx runs the pnpm that a release pins, and for which its settings are written. */
+export function pnpmOf(folder) {
+  const { packageManager } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
+  return ["--yes", "--prefer-offline", "--package", packageManager, "--", "pnpm"];
+}
+
 /** Runs the release's own build of each package, except for the declarations, which no test needs. */
 function build(commit, folder, files) {
   const pnpm = (...args) => {
-    const run = spawnSync(process.execPath, [pnpmScript(), ...args], { ...OUTPUT, cwd: folder });
-    if (run.status === 0) return;
-    throw new Error(`pnpm ${args.join(" ")} failed in ${folder}:\n${run.stdout}${run.stderr}`);
+    try {
+      execute("npx", [...pnpmOf(folder), ...args], { ...OUTPUT, cwd: folder, stdio: "pipe" });
+    } catch (cause) {
+      const printed = `${cause.stdout}${cause.stderr}`;
+      throw new Error(`pnpm ${args.join(" ")} failed in ${folder}:\n${printed}`, { cause });
+    }
   };
   if (existsSync(join(ROOT, ".npmrc"))) copyFileSync(join(ROOT, ".npmrc"), join(folder, ".npmrc"));
   const packages = ["--filter=./packages/*", "--filter=@titan/node...", "--filter=@titan/cli"];

@@ -39,10 +39,7 @@ const WINE = {
 const DENO = { DENO_DIR: join(scratch, "deno-cache"), DENO_NO_UPDATE_CHECK: "1" };
 
 const RUNTIMES = {
-  "node-20": { install: "nodejs=20", program: "bin/node" },
-  "node-22": { install: "nodejs=22", program: "bin/node" },
-  "node-24": { install: "nodejs=24", program: "bin/node" },
-  "node-newest": { install: "nodejs>=26", program: "bin/node" },
+  node: { install: "nodejs>=26", program: "bin/node" },
   "deno-linked": {
     install: "deno",
     program: "bin/deno",
@@ -62,7 +59,7 @@ const RUNTIMES = {
     program: `node_modules/@oven/bun-${BUN_PLATFORM}/bin/bun`,
     env: { DO_NOT_TRACK: "1" },
   },
-  windows: { install: "nodejs>=22", platform: "win-64", program: "node.exe", env: WINE },
+  windows: { install: "nodejs>=26", platform: "win-64", program: "node.exe", env: WINE },
 };
 
 /** Output goes through a file, because Node.js under Wine cannot write to a pipe of its host. */

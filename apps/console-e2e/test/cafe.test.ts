@@ -1,5 +1,5 @@
 /** The web application in examples/cafe, as a process with two browser pages. */
-import { execFileSync, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { text } from "node:stream/consumers";
 import { TestCluster } from "@titan/node/testing";
 import { withTemporaryDirectory } from "@titan/testkit";
 import type { Browser, Page } from "playwright-core";
-import { beforeAll, expect, onTestFinished } from "vitest";
+import { expect, onTestFinished } from "vitest";
 import { test } from "./support/fixtures.js";
 
 const CAFE = join(import.meta.dirname, "../../../examples/cafe");
@@ -18,13 +18,9 @@ const NAMES = [
   "Zoë &amp; <b>",
 ] as const;
 
-beforeAll(() => {
-  execFileSync(process.execPath, [join(CAFE, "compile.mjs")]);
-});
-
 async function startCafe(cwd: string, endpoints: string, port = "0") {
   const env = { ...process.env, TITAN_ENDPOINTS: endpoints, PORT: port };
-  const child = spawn(process.execPath, [join(CAFE, "dist/main.js")], { cwd, env });
+  const child = spawn(process.execPath, [join(CAFE, "main.ts")], { cwd, env });
   onTestFinished(() => void child.kill("SIGKILL"));
   const exited = once(child, "exit");
   const errors = text(child.stderr);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { escapeKey, fromArray, fromText, parseEscaped } from "../src/model/bytes.js";
 import { COMMANDS, toShell } from "../src/model/cli.js";
@@ -19,14 +19,14 @@ const anyBytes = fc.string({
   ),
 });
 
-test("any key round-trips through its displayed form", () => {
-  fc.assert(fc.property(anyBytes, (key) => parseEscaped(escapeKey(key).trim()) === key));
+test("any key round-trips through its displayed form", async () => {
+  await fc.assert(fc.property(anyBytes, (key) => parseEscaped(escapeKey(key).trim()) === key));
 });
 
 test.each(["Text", "Escaped", "Hex"] as const)(
   "any value round-trips through a text area when shown as %s",
-  (notation) => {
-    fc.assert(
+  async (notation) => {
+    await fc.assert(
       fc.property(anyBytes, (value) => {
         const draft = toDraft(value, notation);
         return fromDraft({ ...draft, text: draft.text.replace(/\r\n?/g, "\n") }) === value;
@@ -35,10 +35,10 @@ test.each(["Text", "Escaped", "Hex"] as const)(
   },
 );
 
-test("indenting JSON changes only white space", () => {
+test("indenting JSON changes only white space", async () => {
   const json = '{"a":-9223372036854775809,"a":[1.0,1E400,-0,{}],"\\u0041":"\\/\u2028"}';
   expect(indentJson(json).replace(/[ \n]/g, "")).toBe(json);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.json(),
       (text) => indentJson(text) === JSON.stringify(JSON.parse(text), null, 2),
@@ -46,8 +46,8 @@ test("indenting JSON changes only white space", () => {
   );
 });
 
-test("quantities are never rounded or guessed", () => {
-  fc.assert(
+test("quantities are never rounded or guessed", async () => {
+  await fc.assert(
     fc.property(
       fc.maxSafeNat(),
       fc.constantFrom(COUNT, DURATION, SIZE),

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { TitanClient } from "@titan/client";
 import { createTestServer } from "@titan/client/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { BEHAVIOURS } from "../../../packages/client/test/testing/behaviours/all-behaviours.js";
 import { startNode } from "../src/index.js";
@@ -64,5 +64,5 @@ test("random calls give the same results on a node and on the test server", asyn
   const given = process.env["TITAN_SEED"];
   const numRuns = Number(process.env["TITAN_RUNS"] ?? 40);
   const seed = given === undefined ? {} : { seed: Number(given) };
-  await fc.assert(fc.asyncProperty(calls(), asBoth), { numRuns, ...seed });
+  await fc.assert(fc.property(calls(), asBoth), { numRuns, ...seed });
 });

@@ -54,7 +54,7 @@ test("a refused request is reset, so that its client stops sending", () =>
         return Promise.all([begun(stream), new Promise((reset) => stream.once("aborted", reset))]);
       });
       expect((await Promise.race(ends))[0]).toBe("8");
-      // Node.js 20 spins if a session is destroyed while it handles the reset of an idle stream.
+      // Lets the session finish handling the reset before it is destroyed.
       await setImmediate();
       session.destroy();
     },

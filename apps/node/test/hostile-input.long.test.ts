@@ -7,7 +7,7 @@ import {
 import { connect as connectTcp } from "node:net";
 import { gzipSync } from "node:zlib";
 import { Client, credentials, Metadata, type ServiceError, status } from "@grpc/grpc-js";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { collect, failureOf } from "./support/rich-error.js";
 import { bytes, type TestClient, withNode } from "./support/test-node.js";
@@ -52,7 +52,7 @@ test("a malformed message is an invalid argument, not a server failure", () =>
 test("random bytes never stop the server or cause an internal error", () =>
   withNode(async (client) => {
     process.stdout.write(`TITAN_SEED=${seed}\n`);
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.constantFrom(...METHODS),
       fc.uint8Array({ maxLength: 200 }),
       async (method, request) => {

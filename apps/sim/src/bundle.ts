@@ -121,7 +121,7 @@ async function bundle(name: string, options: BuildOptions): Promise<string> {
     bundle: true,
     platform: "node",
     format: "cjs",
-    target: "node20",
+    target: "node26",
     // A real `import()` would get past the sandbox.
     supported: { "dynamic-import": false },
     logLevel: "silent",

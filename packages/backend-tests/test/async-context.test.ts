@@ -21,8 +21,6 @@ interface Caller {
 
 const CALLERS = Array.from({ length: 6 }, (_, id) => id);
 const context = new AsyncLocalStorage<number | string>();
-// Before Node 24, an enabled storage would slow down the other test files of this process.
-beforeAll(() => () => context.disable());
 
 function schemaOf({ see }: Caller) {
   const validate = (value: unknown) => ({ value: see(value) });

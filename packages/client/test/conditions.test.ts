@@ -31,26 +31,21 @@ test.each(["server", "schema"])(
       is: fc.constantFrom("equal", "not-equal", "less", "greater"),
     });
     const conditions = fc.array(condition, { minLength: 1, maxLength: 2 });
-    const property = fc.asyncProperty(
-      number,
-      conditions,
-      fc.boolean(),
-      async (n, all, isQuoted) => {
-        await client.put(key, mode === "schema" && isQuoted ? `"${n}"` : n.toExponential());
-        const { succeeded } = await db.txn({
-          if: all.map((one) => ({ key, ...one })),
-          then: [{ type: "put", key, value: 1 }],
-          otherwise: [{ type: "put", key, value: 0 }],
-        });
-        const holds = all.every(
-          ({ value, is }) =>
-            ({ equal: n === value, "not-equal": n !== value, less: n < value, greater: n > value })[
-              is
-            ],
-        );
-        assert.deepEqual([succeeded, await db.get(key)], [holds, Number(holds)]);
-      },
-    );
+    const property = fc.property(number, conditions, fc.boolean(), async (n, all, isQuoted) => {
+      await client.put(key, mode === "schema" && isQuoted ? `"${n}"` : n.toExponential());
+      const { succeeded } = await db.txn({
+        if: all.map((one) => ({ key, ...one })),
+        then: [{ type: "put", key, value: 1 }],
+        otherwise: [{ type: "put", key, value: 0 }],
+      });
+      const holds = all.every(
+        ({ value, is }) =>
+          ({ equal: n === value, "not-equal": n !== value, less: n < value, greater: n > value })[
+            is
+          ],
+      );
+      assert.deepEqual([succeeded, await db.get(key)], [holds, Number(holds)]);
+    });
     await fc.assert(property, { seed });
   },
 );
@@ -64,7 +59,7 @@ test("a JSON condition that the cluster refuses is not evaluated another way", a
   await expect(txn).rejects.toMatchObject({ reason: "CLUSTER_STATE" });
 });
 
-test(`JSON equality ignores formatting and field order only (TITAN_SEED=${seed})`, () => {
+test(`JSON equality ignores formatting and field order only (TITAN_SEED=${seed})`, async () => {
   const equals = (a: string, b: string): boolean =>
     conditionHolds(
       { type: "value", operator: "equal", json: true, value: Buffer.from(a) },
@@ -74,7 +69,7 @@ test(`JSON equality ignores formatting and field order only (TITAN_SEED=${seed})
     assert.ok(equals(JSON.stringify({ a, b }), JSON.stringify({ b, a }, null, 1)));
     assert.ok(!equals(JSON.stringify({ a, b }), JSON.stringify({ a, b: [b] })));
   });
-  fc.assert(property, { seed });
+  await fc.assert(property, { seed });
   const deep = "[".repeat(20_000) + "]".repeat(20_000);
   expect(equals(deep, ` ${deep}`)).toBe(true);
 });
@@ -278,7 +273,7 @@ test("a condition may have only the fields of a condition, an entry, an event or
     { value: "a", modRevision: 1 },
   ]) {
     await expect(holds(fields)).rejects.toThrow(TypeError);
-    const cas = client.cas(key, { expected: fields as never, remove: true });
+    const cas = client.cas(key, { expected: fields, remove: true });
     await expect(cas).rejects.toThrow(TypeError);
   }
   class Row {
@@ -315,7 +310,7 @@ test("a new counter under a schema keeps a TTL that another call gives it at onc
   await client.admin.createKeyspace("counters");
   const db = client.view({ keyspace: "counters", values: coerced });
   const counting = db.increment(key);
-  for (let isSet = false; !isSet; ) isSet = await db.expire(key, 600_000);
+  for (let isSet = false; !isSet;) isSet = await db.expire(key, 600_000);
   await counting;
   expect((await db.getEntry(key))?.ttlMs).toBeDefined();
 });

@@ -28,7 +28,9 @@ const GRPC_HEADERS = { ":status": 200, "content-type": "application/grpc" };
 const LARGE_MESSAGE = Uint8Array.of(0, 0, 0, 3, 232);
 
 async function serve(onStream: (stream: ServerHttp2Stream) => void): Promise<string> {
-  const server = createServer().on("stream", (stream) => onStream(stream.on("error", () => {})));
+  const server = createServer().on("stream", (stream: ServerHttp2Stream) =>
+    onStream(stream.on("error", () => {})),
+  );
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => void server.close());
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;

@@ -17,7 +17,7 @@ const times = <T>(length: number, run: (index: number) => Promise<T>): Promise<T
 async function finish<T>(work: Promise<T>, stepMs = 100): Promise<T> {
   const state = { isDone: false };
   void work.catch(() => {}).then(() => (state.isDone = true));
-  for (await server.advance(0); !state.isDone; ) await server.advance(stepMs);
+  for (await server.advance(0); !state.isDone;) await server.advance(stepMs);
   return work;
 }
 

@@ -42,7 +42,7 @@ const LOSSY: readonly unknown[] = [
   runInNewContext("new Set([1])"),
 ];
 
-test(`a lossy part is refused with its path at any depth (TITAN_SEED=${seed})`, () => {
+test(`a lossy part is refused with its path at any depth (TITAN_SEED=${seed})`, async () => {
   const property = fc.property(
     fc.array(fc.boolean()),
     fc.jsonValue({ maxDepth: 2 }),
@@ -60,10 +60,10 @@ test(`a lossy part is refused with its path at any depth (TITAN_SEED=${seed})`, 
       }
     },
   );
-  fc.assert(property, { seed, numRuns: 30 });
+  await fc.assert(property, { seed, numRuns: 30 });
 });
 
-test(`any value reads back or is refused (TITAN_SEED=${seed})`, () => {
+test(`any value reads back or is refused (TITAN_SEED=${seed})`, async () => {
   const anything = fc.anything({
     values: [
       fc.double(),
@@ -87,7 +87,7 @@ test(`any value reads back or is refused (TITAN_SEED=${seed})`, () => {
     }
     assert.deepEqual(back, value);
   });
-  fc.assert(property, { seed, numRuns: 500 });
+  await fc.assert(property, { seed, numRuns: 500 });
 });
 
 test("JSON values with array holes, undefined items or cycles are refused, but shared references are allowed", () => {

@@ -1,12 +1,12 @@
 /** A server that winds a connection down refuses the streams that crossed its GOAWAY. */
 import { once } from "node:events";
-import { constants, createServer } from "node:http2";
+import { constants, createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { TitanClient } from "../src/index.js";
 
 async function serverThatResets(code: number): Promise<string> {
-  const server = createServer().on("stream", (stream) => {
+  const server = createServer().on("stream", (stream: ServerHttp2Stream) => {
     stream.on("error", () => undefined).close(code);
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
@@ -28,7 +28,7 @@ test.each([
 test.each([true, false])(
   "a stream refused after its headers gives an unknown outcome (pipelining: %s)",
   async (pipelining) => {
-    const server = createServer().on("stream", (stream) => {
+    const server = createServer().on("stream", (stream: ServerHttp2Stream) => {
       stream.on("error", () => undefined);
       // Otherwise closing would end the stream properly before it resets it.
       const options = { waitForTrailers: true };

@@ -1,6 +1,6 @@
 /** The keepalive of the real grpc-js, on a connection whose server has stopped reading. */
 import { once } from "node:events";
-import { createServer as createHttp2Server } from "node:http2";
+import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { ReceiveWindows, SystemClock } from "@titan/platform";
@@ -17,7 +17,7 @@ const TIMEOUT_MS = 50;
 async function heldPut(valueBytes: number) {
   const server = createHttp2Server({ settings: { initialWindowSize: 8 * MIB } });
   server.on("session", (session) => session.setLocalWindowSize(8 * MIB));
-  server.on("stream", (stream) => {
+  server.on("stream", (stream: ServerHttp2Stream) => {
     stream.on("error", () => {}).resume();
     stream.on("end", () => {
       if (stream.destroyed) return;

@@ -1,5 +1,5 @@
 /** What the SDK adds to the shared transaction loop. See also packages/backend-tests/test/transactions.long.test.ts. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, expect, test, vi } from "vitest";
 import type { Interceptor, Transaction } from "../src/index.js";
 import { createTestServer, type TestServer } from "../src/testing/index.js";
@@ -119,7 +119,7 @@ test("a read-only transaction's result reflects one consistent state of the keys
   });
   const client = server.client();
   let version = 0;
-  const property = fc.asyncProperty(reads, writes, async (steps, changes) => {
+  const property = fc.property(reads, writes, async (steps, changes) => {
     const run = async (from: Pick<Transaction, "get" | "entries">, after?: () => Promise<void>) => {
       const seen: unknown[] = [];
       for (const step of steps) {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { runInNewContext } from "node:vm";
 import { routingKey } from "@titan/ring";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { decodeKey, encodeKey, type KeyPart, keyPrefix } from "../src/index.js";
 
@@ -30,7 +30,7 @@ function byParts([a, ...as]: readonly KeyPart[], [b, ...bs]: readonly KeyPart[])
   return order || byParts(as, bs);
 }
 
-test(`keys, prefixes and bounds follow the order of tuples (TITAN_SEED=${seed})`, () => {
+test(`keys, prefixes and bounds follow the order of tuples (TITAN_SEED=${seed})`, async () => {
   const property = fc.property(tuple, tuple, tuple, (common, restOfA, restOfB) => {
     const [a, b] = [common.concat(restOfA), common.concat(restOfB)];
     fc.pre(a.length > 0 && b.length > 0);
@@ -43,7 +43,7 @@ test(`keys, prefixes and bounds follow the order of tuples (TITAN_SEED=${seed})`
     assert.deepEqual(decodeKey(Buffer.from(key)), a);
     assert.equal(routingKey(key), key);
   });
-  fc.assert(property, { seed, numRuns });
+  await fc.assert(property, { seed, numRuns });
 });
 
 test("tuple keys are encoded in a fixed format", () => {

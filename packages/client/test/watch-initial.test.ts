@@ -1,5 +1,5 @@
 import { ChangeKind } from "@titan/proto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { InitialPart } from "../src/features/watch/initial-changes.js";
 import type { TitanClient, Watch, WatchEvent } from "../src/index.js";
@@ -55,7 +55,7 @@ test("a watch that loads its initial entries in chunks repeats and misses no cha
   const keys = "abcdefghijkl".split("");
   const write = fc.record({ key: fc.constantFrom(...keys), isDelete: fc.boolean() });
   const writes = fc.array(write, { minLength: 12, maxLength: 20 });
-  const property = fc.asyncProperty(writes, async (planned) => {
+  const property = fc.property(writes, async (planned) => {
     await using server = createTestServer({ clock: "stopped", shards: 3 });
     const client = server.client({ values: "bytes" });
     for (const key of keys) await client.put(key, LARGE);

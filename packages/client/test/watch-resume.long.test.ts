@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import type { TitanClient, Watch, WatchEvent, WatchPosition } from "../src/index.js";
 import { createTestServer, type TestServer } from "../src/testing/index.js";
@@ -75,7 +75,7 @@ test.each([
   "a watch resumed at any event neither repeats nor skips events: %j",
   async ({ initial, bytes, runs }) => {
     const turns = fc.array(turn, { minLength: 4, maxLength: 14 });
-    const property = fc.asyncProperty(turns, fc.boolean(), async (plan, alwaysResumes) => {
+    const property = fc.property(turns, fc.boolean(), async (plan, alwaysResumes) => {
       await using server = createTestServer({ clock: "stopped", shards: 3 });
       const reader = server.client({ maxConcurrentWatches: 1 });
       const model = new Model();

@@ -57,7 +57,7 @@ async function take<Event>(
       state.isThere = true;
     });
     next.catch(() => undefined);
-    for (await settle(); !state.isThere; ) await clock.advanceAsync(100);
+    for (await settle(); !state.isThere;) await clock.advanceAsync(100);
     const result = await next;
     if (result.done === true) throw new Error("the watch has ended");
     taken.push(result.value);

@@ -1,4 +1,5 @@
-/** Objects whose JSON would mislead. Node.js 20 lacks Temporal, so a class stands in for it. */
+/** Objects whose JSON would mislead. */
+/// <reference lib="esnext.temporal" />
 import { expect, test } from "vitest";
 import { z } from "zod";
 import { openCollection, unchecked } from "../src/index.js";
@@ -6,30 +7,14 @@ import { openQueue } from "../src/queue/index.js";
 import { allow } from "./migrations.js";
 import { openStore } from "./open-store.js";
 
-class Instant {
-  readonly #ms: number;
-  constructor(ms: number) {
-    this.#ms = ms;
-  }
-  get epochMilliseconds() {
-    return this.#ms;
-  }
-  get [Symbol.toStringTag]() {
-    return "Temporal.Instant";
-  }
-  toJSON() {
-    return new Date(this.#ms).toJSON().replace(/\.?0+Z/, "Z");
-  }
-}
-
 const indexes = { at: { fields: ["at"] } } as const;
-const instant = z.instanceof(Instant);
+const instant = z.instanceof(Temporal.Instant);
 const asText = z.codec(z.string(), instant, {
-  decode: (text) => new Instant(Date.parse(text)),
+  decode: (text) => Temporal.Instant.from(text),
   encode: (value) => value.toJSON(),
 });
 const asNumber = z.codec(z.number(), instant, {
-  decode: (ms) => new Instant(ms),
+  decode: (ms) => Temporal.Instant.fromEpochMilliseconds(ms),
   encode: (value) => value.epochMilliseconds,
 });
 
@@ -37,7 +22,7 @@ test.each([undefined, unchecked<{ id: number }>()])(
   "no write stores one without a schema",
   async (schema) => {
     const events = await openCollection((await openStore()).db, "events", { key: "id", schema });
-    const fields = { times: [new Instant(0)] } as object;
+    const fields = { times: [Temporal.Instant.fromEpochMilliseconds(0)] } as object;
     await events.put({ id: 1 });
     const refusal = "times[0]: this Temporal.Instant would not read back";
     await expect(events.insert({ id: 2, ...fields })).rejects.toThrow(refusal);
@@ -51,14 +36,16 @@ test.each([undefined, unchecked<{ id: number }>()])(
 test("a migration cannot return one", async () => {
   const { db } = await openStore();
   await (await openCollection(db, "events", { key: "id" })).put({ id: 1 });
-  const migrations = [allow("at", (event) => ({ ...event, at: new Instant(0) }))];
+  const migrations = [
+    allow("at", (event) => ({ ...event, at: Temporal.Instant.fromEpochMilliseconds(0) })),
+  ];
   await expect(openCollection(db, "events", { key: "id", migrations })).rejects.toThrow("Temporal");
 });
 
 test("a schema may store one as text, unless it is indexed", async () => {
   const { db } = await openStore();
   const schema = z.object({ id: z.number(), at: asText });
-  const event = { id: 1, at: new Instant(500) };
+  const event = { id: 1, at: Temporal.Instant.fromEpochMilliseconds(500) };
   const plain = await openCollection(db, "plain", { key: "id", schema });
   expect((await plain.put(event)).at.epochMilliseconds).toBe(500);
   const untyped: z.ZodType<Record<string, unknown>> = schema;
@@ -74,7 +61,9 @@ test("a codec to milliseconds sorts by time", async () => {
     indexes,
   } as const;
   const events = await openCollection((await openStore()).db, "events", options);
-  await events.putMany([0, 500, 550].map((ms, id) => ({ id, at: new Instant(ms) })));
+  await events.putMany(
+    [0, 500, 550].map((ms, id) => ({ id, at: Temporal.Instant.fromEpochMilliseconds(ms) })),
+  );
   expect((await events.by.at.list()).items.map(({ id }) => id)).toEqual([0, 1, 2]);
 });
 

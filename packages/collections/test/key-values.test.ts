@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { compareKeys, decodeParts, encodePart } from "../src/format/key-values.js";
 import type { Scalar } from "../src/model/field-types.js";
@@ -25,7 +25,7 @@ function naturalOrder(a: Scalar, b: Scalar): number {
   return Number(a > b) - Number(a < b);
 }
 
-test("encoded keys sort in the order of their values, decode exactly and contain no braces", () => {
+test("encoded keys sort in the order of their values, decode exactly and contain no braces", async () => {
   const pair = fc.tuple(scalar, scalar);
   const property = fc.property(pair, pair, fc.boolean(), (a, other, isTie) => {
     const b = isTie ? ([a[0], other[1]] as const) : other;
@@ -35,7 +35,7 @@ test("encoded keys sort in the order of their values, decode exactly and contain
     expect(decodeParts(encode(a))).toEqual(a);
     expect(encode(a)).not.toMatch(/[{} \n$]/);
   });
-  fc.assert(property, { seed, numRuns });
+  await fc.assert(property, { seed, numRuns });
 });
 
 test.each([

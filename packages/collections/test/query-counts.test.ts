@@ -8,7 +8,7 @@ import { type Source, storedRange } from "../src/records/queries/query-rows.js";
 const STORED = ["i1", "i2", "i3", "i5", "i7"];
 
 function keysIn({ gt = "", lt = "", reverse, limit }: TransactionRange): string[] {
-  const keys = STORED.filter((key) => key > gt && key < lt);
+  const keys = STORED.filter((key) => key > (gt as string) && key < (lt as string));
   return (reverse ? keys.reverse() : keys).slice(0, limit);
 }
 

@@ -25,7 +25,7 @@ async function open(options: { maxWaitMs?: number; maxConcurrentTransactions?: n
   async function finish<T>(work: Promise<T>): Promise<T> {
     const state = { isDone: false };
     void failureOf(work).then(() => (state.isDone = true));
-    for (await server.advance(0); !state.isDone; ) await server.advance(10);
+    for (await server.advance(0); !state.isDone;) await server.advance(10);
     return work;
   }
   /** Fills the places of the running deletions until `release`. */

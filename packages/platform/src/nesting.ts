@@ -57,8 +57,7 @@ export function runCallback<T>(
       run.owner = undefined;
       run.attempt = undefined;
       run.onEnd?.();
-      // Before Node 24, an enabled storage slows down every promise of the process.
-      if (--runs === 0) ancestors.disable();
+      runs -= 1;
     }
   });
 }

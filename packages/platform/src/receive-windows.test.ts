@@ -1,5 +1,5 @@
 import { EventEmitter, once } from "node:events";
-import { connect, createServer, type Http2Stream } from "node:http2";
+import { connect, createServer, type Http2Stream, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
@@ -138,7 +138,7 @@ test("a sender that ignores the return to the base window is disconnected", asyn
 test("unread streams together buffer at most one large window, and all complete once they are read", async () => {
   const { world, windows } = createReceiver(8 * MIB);
   const streams: Http2Stream[] = [];
-  const server = createServer().on("stream", (stream) => {
+  const server = createServer().on("stream", (stream: ServerHttp2Stream) => {
     windows.add(stream);
     if (stream.id === 1)
       return void stream.resume().on("end", () => stream.respond({}, { endStream: true }));

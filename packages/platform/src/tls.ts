@@ -97,7 +97,7 @@ export function parseKeyPair(cert: Pem, key: Pem): { readonly chain: Chain; read
   }
   return {
     chain: [own, ...all.filter((one) => one !== own)],
-    key: parsed.export({ type: "pkcs8", format: "pem" }).toString(),
+    key: parsed.export({ type: "pkcs8", format: "pem" }),
   };
 }
 

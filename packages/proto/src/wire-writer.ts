@@ -2,7 +2,6 @@
  * Writes the protobuf wire format with protobufjs's writer, and rejects values that protobufjs
  * would silently coerce.
  */
-/// <reference lib="es2024.string" />
 import protobuf from "protobufjs/minimal.js";
 import { MAX_ELEMENTS, ProtoError } from "./proto-error.js";
 

@@ -29,7 +29,7 @@ type Codec = Pick<MessageType<Fields, Fields>, "encode" | "decode" | "fromPartia
 const seed = Number(process.env["TITAN_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
 const numRuns = Number(process.env["TITAN_RUNS"] ?? 50);
 process.stdout.write(`codec.test: TITAN_SEED=${seed}\n`);
-const check = (property: fc.IProperty<unknown>) => fc.assert(property, { seed, numRuns });
+const check = (property: fc.Property<unknown>) => fc.assert(property, { seed, numRuns });
 
 const ours = { ...codec, ...reflection } as unknown as Record<string, Codec>;
 const theirs = {
@@ -65,8 +65,8 @@ test("every message has both a generated codec and a reference codec", () => {
 describe.each(cases)("$name", ({ type, mine, reference }) => {
   const message = arbitraryMessage(type);
 
-  test("encodes to the same bytes as the reference codec, and decodes to the original message", () => {
-    check(
+  test("encodes to the same bytes as the reference codec, and decodes to the original message", async () => {
+    await check(
       fc.property(message, (fields) => {
         const encoded = Uint8Array.from(mine.encode(fields).finish());
         assert.equal(hex(encoded), hex(reference.encode(fields).finish()));
@@ -78,11 +78,11 @@ describe.each(cases)("$name", ({ type, mine, reference }) => {
     );
   });
 
-  test("is completed by fromPartial as in the reference codec, and encodes the same when partial", () => {
+  test("is completed by fromPartial as in the reference codec, and encodes the same when partial", async () => {
     const part = message.chain((fields) =>
       fc.subarray(Object.keys(fields)).map((kept) => pick(fields, kept)),
     );
-    check(
+    await check(
       fc.property(part, (fields) => {
         assert.deepEqual(mine.fromPartial(fields), reference.fromPartial(fields));
         const completed = mine.encode(mine.fromPartial(fields)).finish();
@@ -91,11 +91,11 @@ describe.each(cases)("$name", ({ type, mine, reference }) => {
     );
   });
 
-  test("is, when damaged, either refused or decoded exactly as by the reference codec", () => {
+  test("is, when damaged, either refused or decoded exactly as by the reference codec", async () => {
     const damaged = fc
       .tuple(message, fc.nat(), fc.nat({ max: 255 }), fc.boolean())
       .map(([fields, at, byte, cut]) => damage(mine.encode(fields).finish(), at, byte, cut));
-    check(
+    await check(
       fc.property(damaged, (bytes) => {
         const mineSays = attempt(() => mine.decode(bytes));
         const theirsSays = attempt(() => reference.decode(bytes));
@@ -109,8 +109,8 @@ describe.each(cases)("$name", ({ type, mine, reference }) => {
   });
 });
 
-test("arbitrary bytes are decoded or refused with a typed error, by every message", () => {
-  check(
+test("arbitrary bytes are decoded or refused with a typed error, by every message", async () => {
+  await check(
     fc.property(fc.constantFrom(...cases), fc.uint8Array({ maxLength: 64 }), ({ mine }, bytes) => {
       const { error } = attempt(() => mine.decode(bytes));
       if (error !== undefined) expect(error).toMatchObject({ name: "ProtoError" });

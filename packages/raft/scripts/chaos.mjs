@@ -14,7 +14,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { freeAddresses } from "@titan/testkit";
-import typescript from "typescript";
 
 const PACKAGE = join(import.meta.dirname, "..");
 const [seconds = "15", seed = String(Date.now() % 1_000_000)] = process.argv.slice(2);
@@ -40,7 +39,7 @@ function randomOf(seed) {
   };
 }
 
-/** The example as JavaScript in a folder of its own, where the package is installed. */
+/** The example in a folder of its own, where the package is installed. */
 async function prepare() {
   const directory = mkdtempSync(join(tmpdir(), "titan-raft-chaos-"));
   mkdirSync(join(directory, "node_modules", "@titan"), { recursive: true });
@@ -49,11 +48,8 @@ async function prepare() {
   for (const [at, address] of (await freeAddresses(3)).entries()) {
     source = source.replace(`127.0.0.1:710${at + 1}`, address);
   }
-  const { ModuleKind, ScriptTarget } = typescript;
-  const compilerOptions = { module: ModuleKind.ESNext, target: ScriptTarget.ES2022 };
-  const { outputText } = typescript.transpileModule(source, { compilerOptions });
-  const program = join(directory, "counter.mjs");
-  writeFileSync(program, outputText);
+  const program = join(directory, "counter.mts");
+  writeFileSync(program, source);
   return { directory, program };
 }
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { hashTagOfRange } from "./hash-tag-of-range.js";
 import { tokenOf } from "./token.js";
@@ -26,7 +26,7 @@ test.each([
   expect(tagOf(range)).toBe(tag);
 });
 
-test("every key of a range begins with the range's hash tag and has its token", () => {
+test("every key of a range begins with the range's hash tag and has its token", async () => {
   const tail = fc.string({ unit: fc.constantFrom("{", "}", "~", "a"), maxLength: 3 });
   const head = fc.constantFrom("", "{", "{a", "{a}", "{a}", "{a~", "a{a}", "{}");
   const key = fc.tuple(head, tail).map((parts) => parts.join(""));
@@ -44,6 +44,6 @@ test("every key of a range begins with the range's hash tag and has its token", 
     }
   });
   const seed = Number(process.env["TITAN_SEED"] ?? Date.now());
-  fc.assert(property, { numRuns: 1_000, seed });
+  await fc.assert(property, { numRuns: 1_000, seed });
   expect(checked).toBeGreaterThan(0);
 });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
 import { KeyHasher } from "./key-hasher.js";
 import { U64 } from "./u64.js";
@@ -8,8 +8,8 @@ afterEach(() => {
   vi.unstubAllGlobals();
 });
 
-function expectSameHashes(hasher: KeyHasher): void {
-  fc.assert(
+async function expectSameHashes(hasher: KeyHasher): Promise<void> {
+  await fc.assert(
     fc.property(
       fc.uint8Array({ minLength: 4, maxLength: 200, size: "max" }),
       fc.nat(2),
@@ -23,14 +23,14 @@ function expectSameHashes(hasher: KeyHasher): void {
 
 test("a key has the same hash before and after the WebAssembly module has loaded", async () => {
   const hasher = new KeyHasher();
-  expectSameHashes(hasher);
+  await expectSameHashes(hasher);
   expect(await hasher.load()).toBe(true);
-  expectSameHashes(hasher);
+  await expectSameHashes(hasher);
 });
 
 test("keys can be hashed in a runtime without WebAssembly", async () => {
   vi.stubGlobal("WebAssembly", undefined);
   const hasher = new KeyHasher();
   expect(await hasher.load()).toBe(false);
-  expectSameHashes(hasher);
+  await expectSameHashes(hasher);
 });

@@ -61,7 +61,7 @@ function level(
   },
 ): void {
   const { burden, count, sizeOf } = by;
-  for (let hasMoved = true; hasMoved; ) {
+  for (let hasMoved = true; hasMoved;) {
     hasMoved = false;
     for (const [shard, replicas] of placement.entries()) {
       const leader = leaders[shard];

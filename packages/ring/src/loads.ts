@@ -149,7 +149,7 @@ export class Loads {
     const nodes = loads.map(({ node }) => node);
     const shares = zoneSharesOf(nodes, this.#wanted, this.#total);
     if (shares === undefined) return;
-    for (let movesBefore = -1; movesBefore < this.#moves; ) {
+    for (let movesBefore = -1; movesBefore < this.#moves;) {
       movesBefore = this.#moves;
       for (const load of loads) load.bounds = this.#boundsAround(shares.get(load.node) as number);
       this.balance();

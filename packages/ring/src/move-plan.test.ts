@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { nodes } from "../test/arbitrary-nodes.js";
 import { planRangeMoves, planReplicaMoves } from "./move-plan.js";
@@ -11,8 +11,8 @@ const rings = nodes({ minLength: 0, maxLength: 5 }).map(
 );
 
 describe("a plan of token range moves", () => {
-  test("reports for any token whether it moves, and where to", () => {
-    fc.assert(
+  test("reports for any token whether it moves, and where to", async () => {
+    await fc.assert(
       fc.property(rings, rings, fc.bigInt(0n, TOKEN_SPACE - 1n), (from, to, value) => {
         const plan = planRangeMoves(from, to);
         const points = [...from.points(), ...to.points()].flatMap(({ token }) => [
@@ -31,8 +31,8 @@ describe("a plan of token range moves", () => {
     );
   });
 
-  test("lists non-empty ranges in order, and merges adjacent ones with the same move", () => {
-    fc.assert(
+  test("lists non-empty ranges in order, and merges adjacent ones with the same move", async () => {
+    await fc.assert(
       fc.property(rings, rings, (from, to) => {
         const plan = planRangeMoves(from, to);
         for (const [at, move] of plan.entries()) {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { nodes } from "../test/arbitrary-nodes.js";
 import { planReplicaMoves } from "./move-plan.js";
@@ -43,8 +43,8 @@ function expectEvenZones(placement: Placement, ring: Ring): void {
 }
 
 describe("a placement", () => {
-  test("puts each shard on as many distinct nodes as possible, spread evenly over zones", () => {
-    fc.assert(
+  test("puts each shard on as many distinct nodes as possible, spread evenly over zones", async () => {
+    await fc.assert(
       fc.property(nodes({ minLength: 1 }), sizes, (given, { shards, replicas }) => {
         const ring = new Ring(given, OPTIONS);
         const placement = placeShards(ring, { shards, replicas });
@@ -58,10 +58,10 @@ describe("a placement", () => {
     );
   });
 
-  test("keeps each node's load within the load factor, as far as zone constraints allow", () => {
+  test("keeps each node's load within the load factor, as far as zone constraints allow", async () => {
     const counts = fc.integer({ min: 3, max: 12 });
     const factors = fc.constantFrom(1, 1.05, 1.1, 1.5);
-    fc.assert(
+    await fc.assert(
       fc.property(counts, sizes, factors, (count, { shards, replicas }, loadFactor) => {
         const ring = new Ring(named(count), OPTIONS);
         const placement = placeShards(ring, { shards, replicas, loadFactor });
@@ -89,9 +89,9 @@ describe("a placement", () => {
     expect(loads.slice(1)).toEqual([50, 50, 50, 50]);
   });
 
-  test("gives each node its fair share of leaders", () => {
+  test("gives each node its fair share of leaders", async () => {
     const counts = fc.integer({ min: 1, max: 10 });
-    fc.assert(
+    await fc.assert(
       fc.property(counts, sizes, (count, { shards, replicas }) => {
         const ring = new Ring(named(count), OPTIONS);
         const placement = placeShards(ring, { shards, replicas: Math.max(2, replicas) });
@@ -101,8 +101,8 @@ describe("a placement", () => {
     );
   });
 
-  test("does not depend on the order of the nodes", () => {
-    fc.assert(
+  test("does not depend on the order of the nodes", async () => {
+    await fc.assert(
       fc.property(nodes({ minLength: 2 }), sizes, (given, size) => {
         const one = placeShards(new Ring(given, OPTIONS), size);
         expect(placeShards(new Ring(given.toReversed(), OPTIONS), size)).toEqual(one);
@@ -125,8 +125,8 @@ describe("a placement computed from a previous placement", () => {
   const shards = 128;
   const replicas = 3;
 
-  test("leaves everything where it is when nothing has changed", () => {
-    fc.assert(
+  test("leaves everything where it is when nothing has changed", async () => {
+    await fc.assert(
       fc.property(nodes({ minLength: 1 }), sizes, (given, size) => {
         const ring = new Ring(given, OPTIONS);
         const previous = placeShards(ring, size);
@@ -163,9 +163,9 @@ describe("a placement computed from a previous placement", () => {
     for (const move of planReplicaMoves(previous, placement)) expect(move.to).toBe("n2");
   });
 
-  test("satisfies all constraints after any sequence of node changes", () => {
+  test("satisfies all constraints after any sequence of node changes", async () => {
     const histories = fc.array(nodes({ minLength: 1, maxLength: 8 }), { maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(histories, sizes, (history, size) => {
         let previous: Placement | undefined;
         for (const given of history) {

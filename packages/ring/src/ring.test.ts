@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ids, nodes } from "../test/arbitrary-nodes.js";
 import { planRangeMoves } from "./move-plan.js";
@@ -25,8 +25,8 @@ const tenNodes = fc
   .map((names) => names.map((id) => ({ id })));
 
 describe("shares of the ring", () => {
-  test("of ten equal nodes are at most 1.25 times the mean", () => {
-    fc.assert(
+  test("of ten equal nodes are at most 1.25 times the mean", async () => {
+    await fc.assert(
       fc.property(tenNodes, (given) => {
         const shares = [...sharesOf(new Ring(given)).values()];
         expect(shares.reduce((sum, share) => sum + share, 0)).toBeCloseTo(1, 9);
@@ -49,8 +49,8 @@ describe("shares of the ring", () => {
 describe("a node that", () => {
   const some = fc.tuple(nodes({ minLength: 1 }), fc.integer({ min: 1, max: 8 }));
 
-  test("joins takes keys from other nodes, and no key moves between those nodes", () => {
-    fc.assert(
+  test("joins takes keys from other nodes, and no key moves between those nodes", async () => {
+    await fc.assert(
       fc.property(some, ([given, weight]) => {
         const before = new Ring(given, { virtualNodes: 20 });
         const after = before.withNode({ id: "the new one", weight });
@@ -60,8 +60,8 @@ describe("a node that", () => {
     );
   });
 
-  test("leaves passes its keys to other nodes, and no key moves between those nodes", () => {
-    fc.assert(
+  test("leaves passes its keys to other nodes, and no key moves between those nodes", async () => {
+    await fc.assert(
       fc.property(some, ([given]) => {
         const before = new Ring(given, { virtualNodes: 20 });
         const leaving = before.nodes[0]?.id ?? "";
@@ -73,8 +73,8 @@ describe("a node that", () => {
     );
   });
 
-  test("changes its weight moves only the keys that it gains or loses", () => {
-    fc.assert(
+  test("changes its weight moves only the keys that it gains or loses", async () => {
+    await fc.assert(
       fc.property(some, ([given, weight]) => {
         const before = new Ring([...given, { id: "it", weight: 4 }], { virtualNodes: 20 });
         const after = before.withNode({ id: "it", weight });
@@ -88,8 +88,8 @@ describe("a node that", () => {
 });
 
 describe("a ring", () => {
-  test("depends only on its nodes, not on the order of adding them", () => {
-    fc.assert(
+  test("depends only on its nodes, not on the order of adding them", async () => {
+    await fc.assert(
       fc.property(nodes({ minLength: 2 }), fc.array(fc.string()), (given, keys) => {
         const options = { virtualNodes: 20 };
         const together = new Ring(given, options);
@@ -104,8 +104,8 @@ describe("a ring", () => {
     );
   });
 
-  test("finds the same owner as a linear search", () => {
-    fc.assert(
+  test("finds the same owner as a linear search", async () => {
+    await fc.assert(
       fc.property(nodes({ minLength: 1 }), fc.bigInt(0n, TOKEN_SPACE - 1n), (given, value) => {
         const ring = new Ring(given, { virtualNodes: 10 });
         const points = [...ring.points()];
@@ -119,9 +119,9 @@ describe("a ring", () => {
     );
   });
 
-  test("keeps keys with the same tag together", () => {
+  test("keeps keys with the same tag together", async () => {
     const ring = new Ring([{ id: "a" }, { id: "b" }, { id: "c" }]);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string({ unit: "grapheme-ascii" }), fc.string(), (tag, rest) => {
         fc.pre(tag !== "" && !tag.includes("}"));
         expect(ring.ownerOf(`{${tag}}${rest}`)).toBe(ring.ownerOf(`{${tag}}`));
@@ -183,8 +183,8 @@ describe("a ring", () => {
 });
 
 describe("a preference list", () => {
-  test("begins with the owner, has no duplicates, and is limited by the number of nodes", () => {
-    fc.assert(
+  test("begins with the owner, has no duplicates, and is limited by the number of nodes", async () => {
+    await fc.assert(
       fc.property(nodes({ minLength: 1 }), fc.string(), fc.nat(12), (given, key, count) => {
         const ring = new Ring(given, { virtualNodes: 10 });
         const list = ring.preferenceList(key, count);
@@ -195,8 +195,8 @@ describe("a preference list", () => {
     );
   });
 
-  test("spreads evenly over the zones that have nodes left", () => {
-    fc.assert(
+  test("spreads evenly over the zones that have nodes left", async () => {
+    await fc.assert(
       fc.property(nodes({ minLength: 1 }), fc.string(), fc.nat(12), (given, key, count) => {
         const ring = new Ring(given, { virtualNodes: 10 });
         const list = new Set(ring.preferenceList(key, count));

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { TOKEN_SPACE, type Token, tokenOf, toToken } from "./token.js";
 import { TokenRanges } from "./token-ranges.js";
@@ -7,11 +7,11 @@ import { TokenRanges } from "./token-ranges.js";
 const token = fc.bigInt(0n, TOKEN_SPACE - 1n).map(toToken);
 
 describe("token ranges", () => {
-  test("match a linear search, also at their bounds", () => {
+  test("match a linear search, also at their bounds", async () => {
     const starts = fc
       .uniqueArray(token, { maxLength: 20 })
       .map((some) => [...new Set([0n as Token, ...some])].toSorted((a, b) => (a < b ? -1 : 1)));
-    fc.assert(
+    await fc.assert(
       fc.property(starts, token, (given, value) => {
         const ranges = new TokenRanges(given);
         const near = given.flatMap((start) => [start - 1n, start, start + 1n]);
@@ -24,8 +24,8 @@ describe("token ranges", () => {
     );
   });
 
-  test("differ in size by at most one token when they are divided evenly", () => {
-    fc.assert(
+  test("differ in size by at most one token when they are divided evenly", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 3000 }), (count) => {
         const { starts } = TokenRanges.even(count);
         expect(starts.length).toBe(count);
@@ -37,9 +37,9 @@ describe("token ranges", () => {
     );
   });
 
-  test("assign a key to the range that contains its token", () => {
+  test("assign a key to the range that contains its token", async () => {
     const ranges = TokenRanges.even(16);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string(), (key) => {
         expect(ranges.rangeOf(key)).toBe(ranges.rangeOfToken(tokenOf(key)));
         expect(ranges.rangeOf(key)).toBe(Number(tokenOf(key) >> 60n));

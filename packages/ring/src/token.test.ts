@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import xxhash from "xxhash-wasm";
 import { routingKey } from "./routing-key.js";
@@ -32,8 +32,8 @@ describe("a routing key", () => {
     expect(routingKey(utf8.encode(key))).toEqual(utf8.encode(expected));
   });
 
-  test("is the same for a string and for its bytes", () => {
-    fc.assert(
+  test("is the same for a string and for its bytes", async () => {
+    await fc.assert(
       fc.property(keys, (key) => {
         expect(routingKey(utf8.encode(key))).toEqual(utf8.encode(routingKey(key)));
       }),
@@ -42,8 +42,8 @@ describe("a routing key", () => {
 });
 
 describe("a token", () => {
-  test("is the xxh64 of the routing key, for strings as for bytes", () => {
-    fc.assert(
+  test("is the xxh64 of the routing key, for strings as for bytes", async () => {
+    await fc.assert(
       fc.property(keys, (key) => {
         const expected = reference.h64Raw(utf8.encode(routingKey(key)));
         expect(tokenOf(key)).toBe(expected);

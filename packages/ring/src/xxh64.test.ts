@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import xxhash from "xxhash-wasm";
 import { U64 } from "./u64.js";
@@ -16,9 +16,9 @@ describe("xxh64", () => {
     expect(hash(new Uint8Array(0))).toBe(0xef46db3751d8e999n);
   });
 
-  test("agrees with the reference implementation on any bytes and seed", () => {
+  test("agrees with the reference implementation on any bytes and seed", async () => {
     const bytes = fc.uint8Array({ maxLength: 200 });
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, fc.nat(2 ** 31 - 1), (input, seed) => {
         expect(hash(input, seed)).toBe(reference.h64Raw(input, BigInt(seed)));
       }),
@@ -26,9 +26,9 @@ describe("xxh64", () => {
     );
   });
 
-  test("gives a slice of a buffer the same hash as a separate copy of those bytes", () => {
+  test("gives a slice of a buffer the same hash as a separate copy of those bytes", async () => {
     const bytes = fc.uint8Array({ minLength: 1, maxLength: 100 });
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, fc.nat(100), fc.nat(100), (input, one, other) => {
         const [from, to] = [one % input.length, other % input.length].toSorted((a, b) => a - b) as [
           number,

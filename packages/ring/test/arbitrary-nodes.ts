@@ -1,6 +1,6 @@
 /** Nodes in any number of zones and with any weights. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { RingNode } from "../src/index.js";
 
 export const ids = fc.oneof(

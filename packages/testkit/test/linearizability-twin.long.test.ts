@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Action, type Answer, checkHistory, type Operation } from "../src/index.js";
 import { isLinearizableByBruteForce } from "./brute-force.js";
@@ -59,9 +59,9 @@ const aHistory: fc.Arbitrary<Operation[]> = fc
     })),
   );
 
-test("the checker agrees with exhaustive search on random histories", () => {
+test("the checker agrees with exhaustive search on random histories", async () => {
   const counts = { linearizable: 0, not: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(aHistory, (operations) => {
       const expected = isLinearizableByBruteForce(operations);
       counts[expected ? "linearizable" : "not"] += 1;

@@ -69,7 +69,7 @@ function byDot(a: Sibling<unknown>, b: Sibling<unknown>): number {
 
 function hasRemoved({ context, siblings }: Versioned<unknown>, dot: Dot): boolean {
   if (!includesDot(context, dot)) return false;
-  for (let low = 0, high = siblings.length; low < high; ) {
+  for (let low = 0, high = siblings.length; low < high;) {
     const middle = (low + high) >>> 1;
     const order = dotOrder((siblings[middle] as Sibling<unknown>).dot, dot);
     if (order === 0) return false;

@@ -1,8 +1,11 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /** A failure prints its seed, which `TITAN_SEED` replays. */
-export function checkProperty<T>(input: fc.Arbitrary<T>, check: (value: T) => void): void {
-  fc.assert(fc.property(input, check), {
+export async function checkProperty<T>(
+  input: fc.Arbitrary<T>,
+  check: (value: T) => void,
+): Promise<void> {
+  await fc.assert(fc.property(input, check), {
     seed: Number(process.env["TITAN_SEED"] ?? Date.now()),
     numRuns: Number(process.env["TITAN_RUNS"] ?? 100),
   });

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type ChangeOptions, ORMap, ORSet } from "../src/index.js";
 import { checkProperty } from "./check-property.js";
@@ -118,13 +118,13 @@ const bursts = (lengths: number[]) =>
     { maxLength: 8, size: "max" },
   );
 
-test("merging is commutative, associative and idempotent for any writers and any number of writes", () => {
+test("merging is commutative, associative and idempotent for any writers and any number of writes", async () => {
   // Two branches that each have more tombstones than are kept for older releases.
   const base = seasoned();
   const crowd = (_: unknown, branch: number) =>
     repeat(base, 40, (map) => ORMap.set(map, "tea", [0], { ...newWriter(), now: () => branch }));
   const starts = [base, ...Array.from({ length: 2 }, crowd)];
-  checkProperty(bursts([1, 3, 6]), (list) => {
+  await checkProperty(bursts([1, 3, 6]), (list) => {
     const states = [...starts];
     for (const { key, length, kind, parents, time } of list) {
       const [a, b, c] = parents.map((at) => states[at % states.length]!) as [never, never, never];
@@ -140,8 +140,8 @@ test("merging is commutative, associative and idempotent for any writers and any
   });
 });
 
-test("a merge keeps exactly the assignments that no later change observed, even with an older release", () => {
-  checkProperty(bursts([1, 3]), (list) => {
+test("a merge keeps exactly the assignments that no later change observed, even with an older release", async () => {
+  await checkProperty(bursts([1, 3]), (list) => {
     const states = [{ map: seasoned(), made: [] as number[], gone: [] as number[] }];
     for (const [id, { key, length, kind, parents, time }] of list.entries()) {
       const chosen = parents.map((at) => states[at % states.length]!);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type ChangeOptions, LWW, ORMap, ORSet } from "../src/index.js";
 import type { Merge } from "../src/merges/tag.js";
@@ -26,13 +26,13 @@ const steps = fc.array(
 );
 
 /** Each step merges three earlier states, checks the result against its history, and changes it. */
-function checkHistories<V>(
+async function checkHistories<V>(
   initial: V,
   merge: Merge<V>,
   apply: (value: V, change: Change, options: ChangeOptions) => V,
   check: (value: V, history: readonly Change[]) => void,
-): void {
-  checkProperty(steps, (list) => {
+): Promise<void> {
+  await checkProperty(steps, (list) => {
     const states = [{ value: initial, history: [] as Change[] }];
     for (const [id, { key, isRemoval, parents, time }] of list.entries()) {
       const chosen = parents.map((index) => states[index % states.length]!);
@@ -58,8 +58,8 @@ function survivors(history: readonly Change[], key: string): number[] {
   );
 }
 
-test("a set contains an element exactly if one of its additions was not observed by any removal", () => {
-  checkHistories(
+test("a set contains an element exactly if one of its additions was not observed by any removal", async () => {
+  await checkHistories(
     ORSet.empty<string>(),
     ORSet.merge,
     (set, { key, isRemoval }, options) => (isRemoval ? ORSet.remove : ORSet.add)(set, key, options),
@@ -74,9 +74,9 @@ test("a set contains an element exactly if one of its additions was not observed
   );
 });
 
-test("a map keeps an assignment unless a later change to the same key observed it", () => {
+test("a map keeps an assignment unless a later change to the same key observed it", async () => {
   const union = (a: number, b: number): number => a | b;
-  checkHistories(
+  await checkHistories(
     ORMap.empty<number>(),
     ORMap.merge,
     (map, { id, key, isRemoval }, options) =>
@@ -94,8 +94,8 @@ test("a map keeps an assignment unless a later change to the same key observed i
   );
 });
 
-test("a register never holds a replaced value, with equal clocks or clocks an hour apart", () => {
-  checkHistories<LWW<number>>(
+test("a register never holds a replaced value, with equal clocks or clocks an hour apart", async () => {
+  await checkHistories<LWW<number>>(
     LWW.set(undefined, -1, at(0)),
     LWW.merge,
     (register, { id }, options) => LWW.set(register, id, options),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ORSet, PNCounter } from "../src/index.js";
 import { checkProperty } from "./check-property.js";
@@ -6,9 +6,9 @@ import { checkProperty } from "./check-property.js";
 const stored = (counter: PNCounter): PNCounter => JSON.parse(JSON.stringify(counter)) as PNCounter;
 const MAX = Number.MAX_SAFE_INTEGER;
 
-test("each copy of a counter equals the sum of the changes that it has seen, however copies fork and merge", () => {
+test("each copy of a counter equals the sum of the changes that it has seen, however copies fork and merge", async () => {
   const step = fc.tuple(fc.nat(), fc.nat(), fc.option(fc.integer({ min: -9, max: 9 })));
-  checkProperty(fc.array(step, { maxLength: 40 }), (steps) => {
+  await checkProperty(fc.array(step, { maxLength: 40 }), (steps) => {
     const first = { counter: PNCounter.empty(), seen: new Map<number, number>() };
     const copies = [first];
     for (const [at, [from, other, amount]] of steps.entries()) {

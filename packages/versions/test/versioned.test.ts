@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   compare,
@@ -88,8 +88,8 @@ function subsetOrder(a: bigint, b: bigint): Order {
   return (a | b) === a ? "after" : "concurrent";
 }
 
-test("the siblings are exactly the known writes that nothing has replaced", () => {
-  checkProperty(histories, (states) => {
+test("the siblings are exactly the known writes that nothing has replaced", async () => {
+  await checkProperty(histories, (states) => {
     for (const { record, known, replaced } of states) {
       assert.equal(
         valuesOf(record).reduce((sum, id) => sum + bit(id), 0n),
@@ -99,9 +99,9 @@ test("the siblings are exactly the known writes that nothing has replaced", () =
   });
 });
 
-test("versions are ordered as their causal histories are", () => {
+test("versions are ordered as their causal histories are", async () => {
   const eventsOf = ({ known, replaced }: State): bigint => (known << 32n) | replaced;
-  checkProperty(histories, (states) => {
+  await checkProperty(histories, (states) => {
     for (const a of states) {
       for (const b of states) {
         const order = subsetOrder(eventsOf(a), eventsOf(b));
@@ -119,9 +119,9 @@ test("versions are ordered as their causal histories are", () => {
   });
 });
 
-test("merging versions in any order gives the same encoding, which decodes to the merged record", () => {
+test("merging versions in any order gives the same encoding, which decodes to the merged record", async () => {
   const encode = (record: Versioned<number>) => encodeVersioned(record, (id) => new Uint8Array(id));
-  checkProperty(histories, (states) => {
+  await checkProperty(histories, (states) => {
     const [a = EMPTY, b = EMPTY, c = EMPTY] = states.slice(-3).map(({ record }) => record);
     const all = merge(merge(a, b), c);
     assert.deepEqual(encode(merge(a, merge(b, c))), encode(all));

@@ -9,7 +9,6 @@ import { isPeer, type Peer } from "./engines/engine.js";
 const INSTALL = ["install", "--no-package-lock", "--no-audit", "--no-fund", "--foreground-scripts"];
 const INSTALL_TIMEOUT_MS = 20 * 60_000;
 const LOAD_TIMEOUT_MS = 30_000;
-/** Part of Node.js 22.13 and later. */
 const BUILT_IN = "node:sqlite";
 
 /** Returns a module's exports. @throws if it cannot be loaded */

@@ -99,7 +99,7 @@ export async function bundleSimulator(checkout: string, directory: string): Prom
     outfile: join(directory, PRODUCT),
     entryPoints: [join(folder, "src", "checkout.ts")],
     packages: "external",
-    target: "node20",
+    target: "node26",
     supported: { "dynamic-import": false },
     plugins: [{ name: "fixed hashes", setup: fixHashes }],
   });

@@ -12,8 +12,7 @@ import { type BenchOperation, drawFrom, type Mix } from "./mix.js";
 
 /** An open loop with a rate, or a closed loop with callers. See `arrivals.ts`. */
 export type Load =
-  | { readonly ratePerSecond: number; readonly maxInFlight: number }
-  | { readonly callers: number };
+  { readonly ratePerSecond: number; readonly maxInFlight: number } | { readonly callers: number };
 
 export interface BenchPlan {
   readonly load: Load;

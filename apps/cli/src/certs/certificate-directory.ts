@@ -56,7 +56,7 @@ export class CertificateDirectory {
     await mkdir(this.#path, { recursive: true }).catch(() => undefined);
     await replace(certFile, pem);
     await chmod(certFile, 0o644);
-    await replace(keyFile, key.export({ type: "pkcs8", format: "pem" }).toString());
+    await replace(keyFile, key.export({ type: "pkcs8", format: "pem" }));
   }
 }
 

@@ -24,7 +24,7 @@ export function printable(bytes: Uint8Array, encoding: Encoding = "utf8"): strin
     if (isPlain(text) && !text.includes("\\")) return text;
   }
   let line = "";
-  for (let at = 0; at < buffer.length; ) {
+  for (let at = 0; at < buffer.length;) {
     const character = characterAt(buffer, at);
     line += escapeCharacter(character);
     at += character.length;

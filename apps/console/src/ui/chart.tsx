@@ -26,7 +26,7 @@ const MIN_SPAN_MS = 30_000;
 export function Chart(props: ChartProps): VNode {
   const { series, samples, format } = props;
   const host = useRef<HTMLDivElement>(null);
-  const plot = useRef<uPlot>();
+  const plot = useRef<uPlot>(undefined);
   const [pointed, setPointed] = useState(-1);
   const dark = isDark.value;
   useLayoutEffect(() => {

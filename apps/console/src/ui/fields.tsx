@@ -26,7 +26,7 @@ export function TextField({
       <input
         {...VERBATIM}
         id={id}
-        type={isSecret ? "password" : "text"}
+        {...(isSecret ? { type: "password" } : { type: "text" })}
         value={value.value}
         placeholder={placeholder}
         aria-describedby={hint ? `${id}-hint` : undefined}

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "vitest";
 import { KeyTable } from "./key-table.js";
 
-test("a key table has the same entries and iteration order as a Map", () => {
+test("a key table has the same entries and iteration order as a Map", async () => {
   const name = fc.nat(80).map((n) => String(n).padStart(n % 3 === 0 ? 15 * n : 0, "\0"));
   const steps = fc.array(fc.tuple(name, fc.nat(3)), { maxLength: 300, size: "max" });
   const property = fc.property(steps, fc.nat(40), (all, expected) => {
@@ -20,5 +20,5 @@ test("a key table has the same entries and iteration order as a Map", () => {
     }
     assert.deepEqual([table.size, table.values()], [model.size, [...model.values()]]);
   });
-  fc.assert(property, { numRuns: 30, seed: Number(process.env["TITAN_SEED"] ?? Date.now()) });
+  await fc.assert(property, { numRuns: 30, seed: Number(process.env["TITAN_SEED"] ?? Date.now()) });
 });

@@ -17,7 +17,7 @@ function setUp(limitBytes: number) {
     },
   });
   const pass = (durationMs: number): void => {
-    for (const endMs = nowMs + durationMs; nowMs < endMs; ) {
+    for (const endMs = nowMs + durationMs; nowMs < endMs;) {
       nowMs += 50;
       for (const timer of timers) if (timer.atMs <= nowMs && timers.delete(timer)) timer.run();
     }

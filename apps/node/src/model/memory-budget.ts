@@ -351,7 +351,7 @@ export class Reservation implements ReadMemory {
   ): Promise<Result> {
     const { clock } = this.budget;
     const endMs = clock.monotonicMs() + scope.timeoutMs;
-    for (let need = bytes, timeoutMs = scope.timeoutMs; ; ) {
+    for (let need = bytes, timeoutMs = scope.timeoutMs; ;) {
       const turn = this.reserve(need, { timeoutMs, signal: scope.signal });
       if (turn !== undefined) await turn;
       try {

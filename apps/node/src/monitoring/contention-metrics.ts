@@ -1,7 +1,7 @@
 /** The metric of contention. Its labels never contain a key or a hash tag. */
 
+import { Gauge, type Registry } from "@prometheus-io/client";
 import type { HotSpot } from "@titan/proto";
-import { Gauge, type Registry } from "prom-client";
 
 /**
  * The maximum number of collections with their own label. It applies to the node's whole lifetime,

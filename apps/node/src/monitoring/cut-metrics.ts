@@ -3,7 +3,7 @@
  * backups read. Taking a cut briefly pauses writes, which the metrics call a *hold*.
  */
 
-import type { Registry } from "prom-client";
+import type { Registry } from "@prometheus-io/client";
 import type { CutStats } from "../recovery/cuts/cut-stats.js";
 import { metricsIn } from "./event-metrics.js";
 import type { WatchedParts } from "./probes.js";

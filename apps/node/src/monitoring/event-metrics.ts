@@ -1,7 +1,8 @@
 /** Metrics that are updated when something happens. docs/reference/metrics.md lists all of them. */
+
+import { Counter, Histogram, type Registry } from "@prometheus-io/client";
 import type { Clock } from "@titan/platform";
 import type { HostObserver } from "@titan/raft";
-import { Counter, Histogram, type Registry } from "prom-client";
 import type { KvErrorCode } from "../model/kv/kv-error.js";
 
 const SECONDS = [

@@ -1,7 +1,7 @@
-/** All metrics of one node. This file and prom-client are loaded only with `--http-addr`. */
+/** All metrics of one node. This file and @prometheus-io/client are loaded only with `--http-addr`. */
 
+import { Registry } from "@prometheus-io/client";
 import type { Clock } from "@titan/platform";
-import { Registry } from "prom-client";
 import type { CallMonitor } from "../calls/rpc/call-monitor.js";
 import { VERSION } from "../model/version.js";
 import { declareCluster } from "./cluster-metrics.js";

@@ -1,5 +1,5 @@
 /** Declares metrics that are read at each scrape, and so cost nothing in between. */
-import { Counter, Gauge, type Registry } from "prom-client";
+import { Counter, Gauge, type Registry } from "@prometheus-io/client";
 
 /** A metric's value. If it is undefined, the series is omitted. */
 type Value = number | boolean | undefined;

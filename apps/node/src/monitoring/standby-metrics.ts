@@ -3,7 +3,7 @@
  * *moment* is the time up to which it has applied the other cluster's changes.
  */
 
-import type { Registry } from "prom-client";
+import type { Registry } from "@prometheus-io/client";
 import type { WatchedParts } from "./probes.js";
 import { Sampler } from "./sampler.js";
 

@@ -124,7 +124,7 @@ export async function runAttempts<Answer>(
   let attemptMs = Math.max(view.electionMs ?? 0, kind === "write" ? FIRST_WRITE_MS : FIRST_READ_MS);
   let endWait: (() => void) | undefined;
   try {
-    for (let round = 0; ; ) {
+    for (let round = 0; ;) {
       deadline.throwIfAborted();
       if (state.split !== undefined) await checkSplit(view, request, state, state.split);
       const node = nextNode(routes, request, state);

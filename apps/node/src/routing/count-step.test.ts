@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { toRevision } from "../model/kv/requests.js";
 import type { ShardRange } from "../shard/shard-replica.js";
@@ -17,7 +17,7 @@ const ALL: ShardRange = {
 test("each chunk of a key count includes exactly the keys up to its end key, even if they are skewed", async () => {
   // Runs of consecutive keys in one shard, as hash tags make them.
   const runs = fc.array(fc.tuple(fc.nat(3), fc.nat(12)), { maxLength: 20 });
-  const property = fc.asyncProperty(runs, fc.integer({ min: 1, max: 4 }), async (given, share) => {
+  const property = fc.property(runs, fc.integer({ min: 1, max: 4 }), async (given, share) => {
     const owners = given.flatMap(([shard, length]) => Array<number>(length).fill(shard));
     const keys = owners.map((_, at) => Uint8Array.of(at));
     const countShard: CountShard = async (shard, { from, to }, shares) => {
@@ -32,7 +32,7 @@ test("each chunk of a key count includes exactly the keys up to its end key, eve
       return { keys: page.length, last, isMore, shardRevision: toRevision(0) };
     };
     let total = 0;
-    for (let rest: ShardRange | undefined = ALL, first = 0; rest !== undefined; ) {
+    for (let rest: ShardRange | undefined = ALL, first = 0; rest !== undefined;) {
       const { count, end } = await countStep(rest, [0, 1, 2, 3], first, countShard);
       total += count;
       expect(count).toBeLessThanOrEqual(4 * 2 * share);

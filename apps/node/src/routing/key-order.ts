@@ -16,7 +16,7 @@ export function enqueue<Item extends Source>(queue: Item[], source: Item, revers
   const key = source.entry?.key;
   if (key === undefined) return;
   let low = 0;
-  for (let high = queue.length; low < high; ) {
+  for (let high = queue.length; low < high;) {
     const middle = (low + high) >>> 1;
     if (isBefore(key, queue[middle]?.entry?.key ?? key) === reverse) high = middle;
     else low = middle + 1;

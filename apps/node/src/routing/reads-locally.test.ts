@@ -12,7 +12,7 @@ function orderOf(replica: object, reachable: readonly number[], hasFork = false)
   };
   const routes = new ShardRoutes(view as unknown as ClusterView);
   const tried = { nodes: new Set<number>(), hint: undefined };
-  for (let node; (node = routes.any(0, tried)) !== undefined; ) tried.nodes.add(node);
+  for (let node; (node = routes.any(0, tried)) !== undefined;) tried.nodes.add(node);
   return [...tried.nodes];
 }
 

@@ -15,12 +15,10 @@ export function v8FlagsFor({ execArgv, env, versions }: Runtime): string[] {
     ["--heap-growing-percent=200", /heap.growing.percent/],
     ["--no-flush-bytecode", /flush.bytecode/],
     ["--no-allocation-site-pretenuring", /pretenuring/],
+    // Dead buffers wait for the next collection of the young generation. Collecting it when a quarter
+    // is full saves about 60 MiB under load.
+    ["--minor-gc-task-trigger=25", /minor.gc.task|semi.space/],
   ];
-  // From Node.js 24 on, the young generation is several times as large, and so are the dead buffers that
-  // wait for its next collection. Collecting it when a quarter is full saves about 60 MiB under load.
-  if (Number.parseInt(versions.node, 10) >= 24) {
-    flags.push(["--minor-gc-task-trigger=25", /minor.gc.task|semi.space/]);
-  }
   const given = [...execArgv, env["NODE_OPTIONS"] ?? ""].join(" ");
   return flags.filter(([, overriddenBy]) => !overriddenBy.test(given)).map(([flag]) => flag);
 }

@@ -19,7 +19,7 @@ import { BatchWriter } from "./batch-writer.js";
 // The rate is in batches per second, or Infinity.
 const flags = readFlags({ megabytes: 1024, "value-bytes": 4096, writers: 16, rate: 100 });
 
-// With a small heap and many large buffers, Node 20 would run a full collection every few pages.
+// With a small heap and many large buffers, V8 would run a full collection every few pages.
 setFlagsFromString("--heap-growing-percent=300");
 
 const MIB = 1024 * 1024;

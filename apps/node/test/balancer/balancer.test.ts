@@ -46,7 +46,7 @@ function rig(cluster: ToyCluster) {
     },
   };
   const advance = async (ms: number): Promise<void> => {
-    for (const endMs = nowMs + ms; ; ) {
+    for (const endMs = nowMs + ms; ;) {
       const next = due.toSorted((a, b) => a.atMs - b.atMs)[0];
       if (next === undefined || next.atMs > endMs) {
         nowMs = endMs;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { PlanOptions, Step } from "../../src/cluster/balancer/facts.js";
 import { planNext } from "../../src/cluster/balancer/plan.js";
@@ -146,7 +146,7 @@ describe("planNext", () => {
     const leader = cluster.shards[0]?.leader ?? 0;
     cluster.setState(leader, "draining");
     let plan = planNext(cluster.facts(), OPTIONS);
-    for (; plan.type !== "step" || plan.step.type !== "transfer-leader"; ) {
+    for (; plan.type !== "step" || plan.step.type !== "transfer-leader";) {
       if (plan.type === "step") cluster.perform(plan.step);
       cluster.tick(100);
       plan = planNext(cluster.facts(), OPTIONS);
@@ -239,16 +239,16 @@ describe("planNext", () => {
     expect(planNext(cluster.facts(), OPTIONS).type).toBe("wait");
   });
 
-  test("converges and never loses a majority under random joins, departures, crashes and restarts", () => {
+  test("converges and never loses a majority under random joins, departures, crashes and restarts", async () => {
     const event = fc.record({
       kind: fc.constantFrom("join", "leave", "die", "return", "part"),
       pick: fc.nat(1000),
       zone: fc.constantFrom("", "a", "b", "c"),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(event, { maxLength: 8 }),
-        fc.infiniteStream(fc.boolean()),
+        fc.iterator(fc.boolean()),
         (events, losses) => {
           const cluster = new ToyCluster(
             [1, 2, 3].map((number) => toyNode(number)),

@@ -60,7 +60,7 @@ export class Browser {
   ): Promise<string[]> {
     const request = { keyspace, prefix: b64(prefix), delimiter: b64(delimiter), limit };
     const names: string[] = [];
-    for (let start: string | undefined = ""; start !== undefined; ) {
+    for (let start: string | undefined = ""; start !== undefined;) {
       const page: ConsoleApi["list"]["response"] = await this.call("list", { ...request, start });
       names.push(
         ...page.items.map(({ kind, key }) => (kind === "key" ? atob(key) : `[${atob(key)}]`)),

@@ -31,7 +31,7 @@ function commit(prepared: ShardAnswer, shard: number) {
 /** Counts the keys that begin with "k". The views take turns. @returns the total after each step */
 async function totals(views: readonly CutView[], maxWork: number): Promise<number[]> {
   const found: number[] = [];
-  for (let next: CountPosition | undefined = COUNT_START; next !== undefined; ) {
+  for (let next: CountPosition | undefined = COUNT_START; next !== undefined;) {
     const step = new CountStep(rangeOf("k"), maxWork, () => Promise.resolve());
     next = await views[found.length % views.length]!.count(step, next);
     found.push((found.at(-1) ?? 0) + step.count);

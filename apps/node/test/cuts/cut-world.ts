@@ -119,7 +119,7 @@ export class CutWorld {
     const nothing: Uint8Array = new Uint8Array(0);
     const size = { maxKeys: 2, maxBytes: 4096, keysOnly: false };
     const rows: [string, string][] = [];
-    for (let range = { keyspace: 1, from: nothing, to: nothing, afterFrom: false, reverse }; ; ) {
+    for (let range = { keyspace: 1, from: nothing, to: nothing, afterFrom: false, reverse }; ;) {
       const { entries, isMore } = await this.world.settled(view.scan(range, size, LIMITS));
       for (const { key, value } of entries) rows.push([textOf(key), textOf(value)]);
       if (!isMore) return rows;

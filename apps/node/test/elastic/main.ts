@@ -32,7 +32,7 @@ function ownKeys(trial: Trial): Workload {
       for (const [at, reader] of readers.entries()) {
         const get = async (key: string) => [key, await reader.get(key)] as const;
         const found = [];
-        for (const keys = ledger.keys(); keys.length > 0; )
+        for (const keys = ledger.keys(); keys.length > 0;)
           found.push(...(await Promise.all(keys.splice(0, GETS_AT_ONCE).map(get))));
         assertLedger(ledger, found, `node${at + 1}`);
         assertLedger(ledger, await scanAll(reader, ""), `a scan through node${at + 1}`);

@@ -126,7 +126,7 @@ test("a snapshot from a node without encryption ends up encrypted", LONG_TIMEOUT
     const joining = { nodeId: "n2", join: [first.address] };
     const second = await nodes.start({ ...joining, ...(await withKeys(nodes, OLD)) });
     const keyCount = (node = second) => partsOf(node).cluster.replicas.replica(0)?.status().keys;
-    await expect.poll(keyCount, LONG_TIMEOUT).toBe(2);
+    await expect.poll(() => keyCount(), LONG_TIMEOUT).toBe(2);
     const troubles = async () =>
       (await reports.all())
         .get(1)

@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { TitanClient } from "@titan/client/fetch";
 import { CALLS, GetRequest, GetResponse, KvServiceDefinition, SERVICES } from "@titan/proto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createChannel, createClient, Status } from "nice-grpc-web";
 import { beforeAll, expect, test } from "vitest";
 import { toFrames } from "../../src/frontends/grpc-web/frames.js";
@@ -148,7 +148,7 @@ test("arbitrary bytes cause no internal error, and the node keeps serving", asyn
     { weight: 3, arbitrary: frames.map((all) => concat(all.map((one) => toFrames(one)))) },
   );
   const forms = fc.constantFrom("binary", "binary", "text", "bytes as text");
-  const property = fc.asyncProperty(fc.constantFrom(...paths), bodies, forms, async (...drawn) => {
+  const property = fc.property(fc.constantFrom(...paths), bodies, forms, async (...drawn) => {
     const [path, body, form] = drawn;
     const headers = { "content-type": form === "binary" ? BINARY : TEXT, "grpc-timeout": "1S" };
     const { status } = await post(path, form === "text" ? body.toString("base64") : body, headers);

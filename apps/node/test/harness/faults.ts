@@ -79,7 +79,7 @@ export class Faults {
    */
   async random(forMs: number, burstMs = forMs): Promise<void> {
     const lots = this.#transient.flatMap((fault) => Array.from({ length: fault[1] }, () => fault));
-    for (const endMs = performance.now() + forMs; performance.now() < endMs; ) {
+    for (const endMs = performance.now() + forMs; performance.now() < endMs;) {
       const burstEndMs = Math.min(endMs, performance.now() + burstMs);
       while (performance.now() < burstEndMs) {
         await this.#wait(MIN_CALM_MS, MAX_CALM_MS);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { ROUTES } from "../../src/frontends/http/rest-api.js";
 import type { RunningNode } from "../../src/wiring/running-node.js";
@@ -30,7 +30,7 @@ test("every key and value round-trips, however the key is encoded in the request
     bytes.filter(({ length }) => length > 0),
     pathLike.map((text) => Buffer.from(text)),
   );
-  const property = fc.asyncProperty(keys, bytes, async (key, value) => {
+  const property = fc.property(keys, bytes, async (key, value) => {
     const plain = /^[/._*:a]+$/.test(key.toString()) ? key.toString() : escaped(key);
     expect((await api.send(`PUT /v1/kv/${plain}`, value)).status).toBe(200);
     const got = await api.send(`GET /v1/kv/${key.toString("base64url")}?keyEncoding=base64`);
@@ -62,7 +62,7 @@ test("arbitrary bytes on a connection get an error or a close", async () => {
       ]),
     );
   const pieces = fc.array(fc.oneof(bytes, valid, damaged, damaged), { maxLength: 4 });
-  const property = fc.asyncProperty(pieces, async (all) => {
+  const property = fc.property(pieces, async (all) => {
     using connection = new RawConnection(node.apiAddress);
     for (const piece of all) connection.socket.write(piece);
     connection.socket.end();
@@ -105,7 +105,7 @@ test.each(ROUTES)(
     );
     const query = some(Object.keys(route.query), inUrl);
     const headers = some(Object.keys(route.headers ?? {}), fc.oneof(word, fc.string()));
-    const property = fc.asyncProperty(
+    const property = fc.property(
       inUrl,
       query,
       headers,

@@ -322,7 +322,7 @@ describe("a listing", () => {
     await client.putMany(keys.map((key) => ({ key, value: "v".repeat(1000) })));
     for (const reverse of [false, true]) {
       const pages: string[][] = [];
-      for (let cursor: string | undefined = ""; cursor !== undefined; ) {
+      for (let cursor: string | undefined = ""; cursor !== undefined;) {
         const query: string = `prefix=list/&limit=150&reverse=${reverse}&cursor=${cursor}`;
         const { json } = await api.send(`GET /v1/kv?${query}`);
         pages.push(json.entries.map(({ key }: { key: string }) => key));
@@ -482,7 +482,7 @@ test("a cursor continues its own listing without the other parameters", async ()
   await api.send("PUT /v1/kv/b4?keyspace=paged", "v");
   const list = async (first: string, later = ""): Promise<string> => {
     const keys: string[] = [];
-    for (let query = `keyspace=paged&${first}`; ; ) {
+    for (let query = `keyspace=paged&${first}`; ;) {
       const { json } = await api.send(`GET /v1/kv?limit=1&${query}&${later}`);
       keys.push(...json.entries.map(({ key }: { key: string }) => key));
       if (json.cursor === undefined) return keys.join(" ");

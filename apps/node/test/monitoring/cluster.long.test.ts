@@ -1,10 +1,10 @@
 import { SpanStatusCode, trace } from "@opentelemetry/api";
 import {
   AlwaysOffSampler,
-  BasicTracerProvider,
   InMemorySpanExporter,
   SimpleSpanProcessor,
-} from "@opentelemetry/sdk-trace-base";
+  TracerProvider,
+} from "@opentelemetry/sdk-trace";
 import { TitanClient } from "@titan/client";
 import { openTelemetry } from "@titan/client/opentelemetry";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
@@ -19,8 +19,8 @@ let cluster: TestCluster;
 let follower: string;
 
 beforeAll(async () => {
-  const spanProcessors = [new SimpleSpanProcessor(exporter)];
-  trace.setGlobalTracerProvider(new BasicTracerProvider({ spanProcessors }));
+  const spanProcessors = [new SimpleSpanProcessor({ exporter })];
+  trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors }));
   cluster = await TestCluster.start({
     shards: 1,
     httpAddr: "127.0.0.1:0",
@@ -78,7 +78,7 @@ test.each([true, false])(
 );
 
 test("no node records a trace span for a call that the client did not sample", async () => {
-  const tracer = new BasicTracerProvider({ sampler: new AlwaysOffSampler() }).getTracer("app");
+  const tracer = new TracerProvider({ sampler: new AlwaysOffSampler() }).getTracer("app");
   await using client = new TitanClient({
     ...viaFollower(),
     interceptors: [openTelemetry({ tracer })],

@@ -1,6 +1,6 @@
+import { Registry } from "@prometheus-io/client";
 import { CommitRequest, GetManyRequest, ReadSnapshotRequest, ScanRequest } from "@titan/proto";
 import { VirtualClock } from "@titan/raft/testing";
-import { Registry } from "prom-client";
 import { expect, test, vi } from "vitest";
 import { CallMonitor, SlowLog } from "../../src/calls/rpc/call-monitor.js";
 import { collectionCandidates } from "../../src/calls/rpc/request-collections.js";

@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
-import { BasicTracerProvider } from "@opentelemetry/sdk-trace-base";
+import { TracerProvider } from "@opentelemetry/sdk-trace";
 import { TitanClient } from "@titan/client";
 import { openTelemetry } from "@titan/client/opentelemetry";
 import { expect, onTestFinished, test } from "vitest";
@@ -29,7 +29,8 @@ test.each([
     /^application\/x-protobuf.*orders/s,
     /^$/,
   ],
-  [{ OTEL_SDK_DISABLED: "TRUE", OTEL_TRACES_EXPORTER: "zipkin" }, /^$/, /zipkin is ignored/],
+  [{ OTEL_SDK_DISABLED: "TRUE" }, /^$/, /^$/],
+  [{ OTEL_TRACES_EXPORTER: "unknown" }, /^$/, /unknown/],
 ])(
   "the example follows %j at a collector that refuses it",
   async (variables, sent, reported) => {
@@ -50,6 +51,7 @@ test.each([
     const args = ["--import", EXAMPLE, "--eval", ONE_SPAN];
     const { stderr } = await promisify(execFile)(process.execPath, args, { env });
     expect(received).toMatch(sent);
+    expect(received).not.toContain("process.command");
     expect(stderr).toMatch(reported);
   },
   60_000,
@@ -74,7 +76,7 @@ test("the example exports sampled calls by OTLP, including the last before a sto
   };
   const use = async (node: SpawnedNode): Promise<void> => {
     const endpoints = [await node.listening];
-    const interceptors = [openTelemetry({ tracer: new BasicTracerProvider().getTracer("app") })];
+    const interceptors = [openTelemetry({ tracer: new TracerProvider().getTracer("app") })];
     await using traced = new TitanClient({ endpoints, interceptors });
     await using plain = new TitanClient({ endpoints });
     await traced.put("k", "v");
@@ -94,5 +96,5 @@ test("with a malformed endpoint, the example warns and lets the program run", as
   const args = ["--import", EXAMPLE, "--eval", "console.log('started')"];
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { env });
   expect(stdout).toBe("started\n");
-  expect(stderr).toContain("traces are not exported");
+  expect(stderr).toContain("Could not create OpenTelemetry SDK");
 }, 120_000);

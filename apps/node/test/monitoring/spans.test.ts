@@ -1,5 +1,5 @@
 import { trace } from "@opentelemetry/api";
-import { BasicTracerProvider, type SpanProcessor } from "@opentelemetry/sdk-trace-base";
+import { type SpanProcessor, TracerProvider } from "@opentelemetry/sdk-trace";
 import { VirtualClock } from "@titan/raft/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Spans } from "../../src/calls/rpc/spans.js";
@@ -10,7 +10,7 @@ const idle = async (): Promise<void> => {};
 
 function spansWith(overrides: Partial<SpanProcessor>) {
   const processor = { onStart() {}, onEnd() {}, forceFlush: idle, shutdown: idle, ...overrides };
-  trace.setGlobalTracerProvider(new BasicTracerProvider({ spanProcessors: [processor] }));
+  trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors: [processor] }));
   onTestFinished(() => {
     trace.disable();
     Reflect.deleteProperty(globalThis, GLOBAL_API);

@@ -4,7 +4,7 @@ import { realpathSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { withTemporaryDirectory } from "@titan/testkit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as codec from "../../src/shard/commands/command-codec.js";
 import * as machines from "../support/shard-machine.js";
 import { decide, finish, part, prepare } from "../support/transaction-commands.js";
@@ -118,7 +118,7 @@ testWith(from)(
         ...(await import(join(root, "test/support/shard-machine.ts"))),
       } as typeof today;
       const bodies = fc.array(body, { maxLength: 60, size: "max" });
-      const property = fc.asyncProperty(
+      const property = fc.property(
         bodies,
         fc.constantFrom(1_000, 262_144),
         async (all, bufferBytes) => {

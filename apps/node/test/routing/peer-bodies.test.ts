@@ -1,5 +1,5 @@
 import { MalformedBytes } from "@titan/platform";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { KV_ERRORS, KvError, type KvErrorCode } from "../../src/model/kv/kv-error.js";
 import { toRevision } from "../../src/model/kv/requests.js";
@@ -107,8 +107,8 @@ const CODECS = [
 ] as const;
 
 for (const { name, values, encode, decode } of CODECS) {
-  test(`a peer message round-trips through encoding and decoding: ${name}`, () => {
-    fc.assert(
+  test(`a peer message round-trips through encoding and decoding: ${name}`, async () => {
+    await fc.assert(
       fc.property(values as fc.Arbitrary<unknown>, (value) => {
         const encoded = (encode as (value: unknown) => Uint8Array)(value);
         expect(plain(decode(encoded))).toEqual(plain(value));
@@ -116,7 +116,7 @@ for (const { name, values, encode, decode } of CODECS) {
     );
   });
 
-  test(`truncated, corrupted or random bytes are either decoded or cleanly rejected: ${name}`, () => {
+  test(`truncated, corrupted or random bytes are either decoded or cleanly rejected: ${name}`, async () => {
     const changed = fc
       .tuple(values as fc.Arbitrary<unknown>, fc.nat(), fc.nat(255), fc.boolean())
       .map(([value, at, byte, isCut]) => {
@@ -126,7 +126,7 @@ for (const { name, values, encode, decode } of CODECS) {
         copy[place] = byte;
         return copy;
       });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(changed, fc.uint8Array()), (hostile) => {
         try {
           decode(hostile);
@@ -151,8 +151,8 @@ test("values that are too large for one response are split across several", () =
   expect(bodies.decodeReadEntries(bodies.encodeReadEntries([large, one]))).toHaveLength(1);
 });
 
-test("errors keep their code, outcome, message and metadata, and an unknown code becomes an internal error", () => {
-  fc.assert(
+test("errors keep their code, outcome, message and metadata, and an unknown code becomes an internal error", async () => {
+  await fc.assert(
     fc.property(
       fc.constantFrom(...(Object.keys(KV_ERRORS) as KvErrorCode[])),
       fc.constantFrom("not-applied" as const, "unknown" as const),
@@ -176,8 +176,8 @@ test("errors keep their code, outcome, message and metadata, and an unknown code
   });
 });
 
-test("decoding a malformed error fails in only the expected way", () => {
-  fc.assert(
+test("decoding a malformed error fails in only the expected way", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array(), (hostile) => {
       try {
         decodeError(hostile);

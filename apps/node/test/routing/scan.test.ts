@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { KvError } from "../../src/model/kv/kv-error.js";
 import type { ScanRequest } from "../../src/model/kv/requests.js";
@@ -49,7 +49,7 @@ const bound = fc.oneof(fc.constant(NOTHING), key);
 
 test("a scan across all shards returns the pages of one sorted list, in both directions and from any cursor", async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(key, { maxLength: 40 }),
       fc.record({
         prefix: bound,

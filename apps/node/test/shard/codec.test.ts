@@ -1,5 +1,5 @@
 import { MalformedBytes } from "@titan/platform";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { KvError } from "../../src/model/kv/kv-error.js";
 import { toRevision } from "../../src/model/kv/requests.js";
@@ -138,16 +138,16 @@ function plain(value: unknown): unknown {
   );
 }
 
-test("every command round-trips through its encoding", () => {
-  fc.assert(
+test("every command round-trips through its encoding", async () => {
+  await fc.assert(
     fc.property(command, (one) => {
       expect(plain(decodeCommand(encodeCommand(one)))).toEqual(plain(one));
     }),
   );
 });
 
-test("stamping a command changes its time and nothing else", () => {
-  fc.assert(
+test("stamping a command changes its time and nothing else", async () => {
+  await fc.assert(
     fc.property(command, nat, (one, atMs) => {
       const encoded = encodeCommand(one);
       stampCommand(encoded, atMs);
@@ -185,7 +185,7 @@ test("the layout of commands is stable", () => {
   expect(Buffer.from(encoded).toString("hex")).toBe(hex.join(""));
 });
 
-test("arbitrary bytes decode to a command or are reported as malformed", () => {
+test("arbitrary bytes decode to a command or are reported as malformed", async () => {
   const mangled = fc
     .tuple(command, fc.nat(), fc.integer({ min: 0, max: 255 }), fc.boolean())
     .map(([one, at, byte, isCut]) => {
@@ -193,7 +193,7 @@ test("arbitrary bytes decode to a command or are reported as malformed", () => {
       encoded[at % encoded.length] = byte;
       return isCut ? encoded.subarray(0, at % encoded.length) : encoded;
     });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(mangled, fc.uint8Array({ maxLength: 64 })), (hostile) => {
       try {
         const decoded = decodeCommand(hostile);
@@ -206,8 +206,8 @@ test("arbitrary bytes decode to a command or are reported as malformed", () => {
   );
 });
 
-test("every truncated command is malformed, except a put, whose value has no length prefix", () => {
-  fc.assert(
+test("every truncated command is malformed, except a put, whose value has no length prefix", async () => {
+  await fc.assert(
     fc.property(command, (one) => {
       const encoded = encodeCommand(one);
       const least =
@@ -220,8 +220,8 @@ test("every truncated command is malformed, except a put, whose value has no len
   );
 });
 
-test("every result round-trips through its encoding", () => {
-  fc.assert(
+test("every result round-trips through its encoding", async () => {
+  await fc.assert(
     fc.property(result, (one) => {
       expect(plain(decodeResult(encodeResult(one)))).toEqual(plain(one));
     }),
@@ -251,8 +251,8 @@ test("decoding a refusal throws the original error", () => {
   });
 });
 
-test("arbitrary bytes decode to a result or a refusal, or are reported as malformed", () => {
-  fc.assert(
+test("arbitrary bytes decode to a result or a refusal, or are reported as malformed", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 64 }), (hostile) => {
       try {
         decodeResult(hostile);

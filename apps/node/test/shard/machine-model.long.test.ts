@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { toStoreKey } from "../../src/model/kv/keyspace.js";
 import { KvError } from "../../src/model/kv/kv-error.js";
@@ -116,7 +116,7 @@ function hex(_: string, one: unknown): unknown {
 
 test("a shard matches a simple model under random commands, restarts and crashes", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(happening, { minLength: 1, maxLength: 12 }), async (happenings) => {
+    fc.property(fc.array(happening, { minLength: 1, maxLength: 12 }), async (happenings) => {
       let fixture = await MachineFixture.open();
       const model = new ModelShard();
       for (const one of happenings) {
@@ -153,7 +153,7 @@ test("a shard matches a simple model under random commands, restarts and crashes
 test("replicas store identical bytes however the log is divided into batches", async () => {
   const log = fc.array(body as fc.Arbitrary<ShardWrite>, { minLength: 1, maxLength: 30 });
   await fc.assert(
-    fc.asyncProperty(log, fc.integer({ min: 1, max: 7 }), async (bodies, size) => {
+    fc.property(log, fc.integer({ min: 1, max: 7 }), async (bodies, size) => {
       const [one, other] = [await MachineFixture.open(), await MachineFixture.open()];
       const commands = bodies.map((each, at) => ({ body: each, atMs: at * 4, writeId: undefined }));
       await one.runAll(commands);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import {
   decodeCommand,
@@ -81,34 +81,31 @@ test("take() commands mixed with other writes in one batch match a simple model"
     holdMs: fc.constantFrom(0, 5, 20, 1000),
     reverse: fc.boolean(),
   });
-  const property = fc.asyncProperty(
-    fc.array(step, { minLength: 40, maxLength: 60 }),
-    async (steps) => {
-      const heldUntil = new Map(Array.from({ length: 200 }, (_, at) => [String(100 + 2 * at), 0]));
-      const fixture = await filled([...heldUntil.keys()]);
-      const expected: string[][] = steps.map(() => []);
-      const bodies = steps.map(({ kind, key, limit, holdMs, reverse }, nowMs): Body => {
-        if (kind === "expire") return { type: "expire" };
-        if (kind === "put") {
-          heldUntil.set(key, 0);
-          return putAll([key]);
-        }
-        if (kind === "delete") {
-          heldUntil.delete(key);
-          return { type: "delete", keyspace: 1, key: Buffer.from(key) };
-        }
-        const free = [...heldUntil.keys()].filter((one) => heldUntil.get(one)! <= nowMs).sort();
-        expected[nowMs] = (reverse ? free.reverse() : free).slice(0, limit);
-        for (const one of expected[nowMs]) {
-          if (holdMs > 0) heldUntil.set(one, nowMs + holdMs);
-          else heldUntil.delete(one);
-        }
-        return take(limit, holdMs, reverse);
-      });
-      const answers = await fixture.runAll(bodies.map((body, nowMs) => command(body, nowMs)));
-      expect(answers.map((answer) => keysOf(decodeResult(answer)))).toEqual(expected);
-    },
-  );
+  const property = fc.property(fc.array(step, { minLength: 40, maxLength: 60 }), async (steps) => {
+    const heldUntil = new Map(Array.from({ length: 200 }, (_, at) => [String(100 + 2 * at), 0]));
+    const fixture = await filled([...heldUntil.keys()]);
+    const expected: string[][] = steps.map(() => []);
+    const bodies = steps.map(({ kind, key, limit, holdMs, reverse }, nowMs): Body => {
+      if (kind === "expire") return { type: "expire" };
+      if (kind === "put") {
+        heldUntil.set(key, 0);
+        return putAll([key]);
+      }
+      if (kind === "delete") {
+        heldUntil.delete(key);
+        return { type: "delete", keyspace: 1, key: Buffer.from(key) };
+      }
+      const free = [...heldUntil.keys()].filter((one) => heldUntil.get(one)! <= nowMs).sort();
+      expected[nowMs] = (reverse ? free.reverse() : free).slice(0, limit);
+      for (const one of expected[nowMs]) {
+        if (holdMs > 0) heldUntil.set(one, nowMs + holdMs);
+        else heldUntil.delete(one);
+      }
+      return take(limit, holdMs, reverse);
+    });
+    const answers = await fixture.runAll(bodies.map((body, nowMs) => command(body, nowMs)));
+    expect(answers.map((answer) => keysOf(decodeResult(answer)))).toEqual(expected);
+  });
   const { TITAN_SEED: seed, TITAN_RUNS: runs = 15 } = process.env;
   await fc.assert(property, { numRuns: Number(runs), ...(seed && { seed: Number(seed) }) });
 });

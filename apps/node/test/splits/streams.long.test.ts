@@ -320,7 +320,7 @@ testWith(RELEASE)(
     const chain: string[] = [];
     const state = { isGrown: false };
     const backUp = async (): Promise<void> => {
-      for (let isLast = false; !isLast; ) {
+      for (let isLast = false; !isLast;) {
         isLast = state.isGrown;
         const [next, stream] = [at(`chain-${chain.length}`), new PassThrough()];
         const oldStream = new PassThrough();

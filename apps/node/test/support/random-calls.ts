@@ -1,6 +1,6 @@
 /** Generates random calls on a few keys, runs them and records their results. */
 import { isClientError, type TitanClient, type TxnOperation, type TxnRequest } from "@titan/client";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /**
  * A symbolic revision, because the real numbers differ between servers: the key's own, 0, or one

@@ -56,7 +56,7 @@ export async function auditFeed(backup: Backup, auditor: SimClient): Promise<voi
     const contents = await readBase(feed, base);
     if (base.manifest.ordered) backup.writes.checkCut(`the base ${base.name}`, contents);
     const last = bases[at + 1]?.ready ?? Infinity;
-    for (let cut = await feed.cut(base.from); cut.sequence <= last; ) {
+    for (let cut = await feed.cut(base.from); cut.sequence <= last;) {
       if (cut.sequence >= base.ready) {
         const source = `cut ${cut.sequence} on the base ${base.name}`;
         backup.writes.checkCut(source, contents, await factsOf(feed, cut, auditor));

@@ -200,7 +200,7 @@ export class BackupFollower {
     const { clock } = this.#calls;
     const { signal } = this.#options;
     const isStopping = (): boolean => signal?.aborted === true;
-    for (let failures = 0; !isStopping(); ) {
+    for (let failures = 0; !isStopping();) {
       const startedMs = clock.monotonicMs();
       const failure = await this.#round().catch((error: unknown) => ({
         error: explainWrongCluster(error, this.#store.storage.location),

@@ -83,7 +83,7 @@ export class DeltaWriter {
         let position: ListChangesResponse["next"];
         position = { after: revision, through: 0, lastKey: NOTHING };
         // The first page is read in any case, for its era.
-        for (let era = eras[shard]; position !== undefined && failures.length === 0; ) {
+        for (let era = eras[shard]; position !== undefined && failures.length === 0;) {
           const request: ListChangesRequest = { ...wanted, snapshotId, shard, position, era };
           if (isUseless()) request.keyspaces = [];
           const page = await growth.step(

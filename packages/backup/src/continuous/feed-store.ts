@@ -289,7 +289,7 @@ export class FeedStore {
   ): Promise<CutRecord> {
     let found = first;
     // The answer is often the last one.
-    for (let high = last, probe = last; high > found.cut.sequence; ) {
+    for (let high = last, probe = last; high > found.cut.sequence;) {
       const record = await this.readableCut(probe);
       if (record !== undefined && holds(record.cut, record)) found = record;
       else high = probe - 1;

@@ -174,7 +174,7 @@ export class Spool {
   /** @param pending a request that must end first, so that it cannot overtake later ones */
   async #catchUp(pending?: Promise<unknown>): Promise<void> {
     const { clock, signal } = this.#deps;
-    for (let failures = 0; !signal.aborted; ) {
+    for (let failures = 0; !signal.aborted;) {
       try {
         this.#attempt = this.#drain(failures === 0 ? pending : undefined);
         await this.#attempt;

@@ -154,7 +154,7 @@ class Restorer {
     if (state.promotion !== undefined) return "promoted";
     const feed = await this.#withRetries(() => this.#awaitFeed(), isStartupOutage);
     checkPrimary(state.progress, feed.identity);
-    for (let mayTakeOver = true; state.promotion === undefined; ) {
+    for (let mayTakeOver = true; state.promotion === undefined;) {
       this.#momentMs = state.progress?.momentMs ?? 0;
       let heldTerm = -1;
       if (state.standby?.state === "promoting") {
@@ -206,7 +206,7 @@ class Restorer {
     let [applied, idlePolls, stalledPolls] = [-1, 0, 0];
     let fatal: { readonly error: unknown } | undefined;
     const isReplaced = async () => (await readStandby(this.#calls)).term !== term;
-    for (let blocked = 0; ; ) {
+    for (let blocked = 0; ;) {
       const result = await this.#withRetries(async (failures) => {
         // A backup that was deleted or recreated looks like an idle one until it is reopened.
         if (failures + blocked > 0 || stalledPolls >= STALLED_POLLS) {

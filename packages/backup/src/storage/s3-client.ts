@@ -137,7 +137,7 @@ export class S3Client {
     const { clock, random } = this.#ports;
     const signal = request.signal ?? this.#ports.signal;
     let corrections = 0;
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       throwIfAborted(signal);
       // Another request may correct these values while this one is in flight.
       const used = { region: this.#region, skewMs: this.#skewMs };

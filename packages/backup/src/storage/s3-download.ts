@@ -139,7 +139,7 @@ class Download {
   async read(wanted: number): Promise<Uint8Array> {
     const count = Math.min(wanted, this.#unreceived + this.#rest.length);
     const bytes = Buffer.allocUnsafe(count);
-    for (let filled = 0; filled < count; ) {
+    for (let filled = 0; filled < count;) {
       if (this.#rest.length === 0) {
         await this.#client.retry({ action: "read", key: this.#key }, () => this.#receive());
       }

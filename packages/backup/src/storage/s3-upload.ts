@@ -141,7 +141,7 @@ class Upload implements ObjectWriter {
   }
 
   async #add(bytes: Uint8Array): Promise<void> {
-    for (let rest = bytes; rest.length > 0; ) {
+    for (let rest = bytes; rest.length > 0;) {
       if (this.#buffered === partBytes(this.#parts)) await this.#sendPart();
       const chunk = rest.subarray(0, partBytes(this.#parts) - this.#buffered);
       this.#chunks.push(chunk);

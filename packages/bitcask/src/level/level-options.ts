@@ -42,10 +42,7 @@ export interface ClassicOptions<K, V>
 }
 
 export type LevelDbSetting =
-  | "writeBufferSize"
-  | "blockSize"
-  | "blockRestartInterval"
-  | "maxFileSize";
+  "writeBufferSize" | "blockSize" | "blockRestartInterval" | "maxFileSize";
 
 export interface Durability {
   /** true: as `"always"`, acknowledged once on stable storage. false: as `"never"`, like LevelDB's
@@ -65,8 +62,7 @@ export interface BitcaskLevelPutOptions<K, V>
 export interface BitcaskLevelDelOptions<K> extends AbstractDelOptions<K>, Durability {}
 
 export type BitcaskLevelBatchOperation<TDatabase, K, V> =
-  | (AbstractBatchPutOperation<TDatabase, K, V> & Expiry)
-  | AbstractBatchDelOperation<TDatabase, K>;
+  (AbstractBatchPutOperation<TDatabase, K, V> & Expiry) | AbstractBatchDelOperation<TDatabase, K>;
 
 /** `ttlMs` applies to all puts of the batch that do not have their own. */
 export interface BitcaskLevelBatchOptions<K, V>

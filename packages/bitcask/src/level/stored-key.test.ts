@@ -26,26 +26,26 @@ test("a key of only zero bytes is stored with one extra zero byte, and other key
   }
 });
 
-test(`a stored key is not empty and gives its key back (TITAN_SEED=${seed})`, () => {
+test(`a stored key is not empty and gives its key back (TITAN_SEED=${seed})`, async () => {
   const property = fc.property(key, (bytes) => {
     const stored = storedBytes(bytes);
     expect(stored.length).toBeGreaterThan(0);
     expect(Buffer.compare(fromStoredKey(stored), bytes)).toBe(0);
   });
-  fc.assert(property, { seed, numRuns: 2000 });
+  await fc.assert(property, { seed, numRuns: 2000 });
 });
 
-test(`every key that is not empty is the stored form of one (TITAN_SEED=${seed})`, () => {
+test(`every key that is not empty is the stored form of one (TITAN_SEED=${seed})`, async () => {
   const property = fc.property(key, (bytes) => {
     fc.pre(bytes.length > 0);
     expect(Buffer.compare(storedBytes(fromStoredKey(bytes)), bytes)).toBe(0);
   });
-  fc.assert(property, { seed, numRuns: 2000 });
+  await fc.assert(property, { seed, numRuns: 2000 });
 });
 
-test(`stored keys are in the order of their keys (TITAN_SEED=${seed})`, () => {
+test(`stored keys are in the order of their keys (TITAN_SEED=${seed})`, async () => {
   const property = fc.property(key, key, (a, b) => {
     expect(Buffer.compare(storedBytes(a), storedBytes(b))).toBe(Buffer.compare(a, b));
   });
-  fc.assert(property, { seed, numRuns: 5000 });
+  await fc.assert(property, { seed, numRuns: 5000 });
 });

@@ -65,7 +65,7 @@ export class Turnover {
       for (const key of this.#doomed.ranges.splice(0)) this.#entries.delete(key);
       await db.deleteRange({ prefix: "ranges:" });
     }
-    for (let bytes = 0; bytes < this.#plan.roundBytes; ) {
+    for (let bytes = 0; bytes < this.#plan.roundBytes;) {
       const name = kind === "overwrites" ? this.#random.nextInt(HOT_KEYS) : this.#writes;
       const key = `${kind}:${name}`.padEnd(KEY_BYTES, "-");
       const valueBytes = this.#random.nextInt(this.#plan.maxValueBytes + 1);

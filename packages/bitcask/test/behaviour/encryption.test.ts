@@ -161,7 +161,7 @@ describe.each(INDEX_MODES)("an encrypted store with a %s index", (mode) => {
     const collectNonces = (): void => {
       for (const path of fixture.fileSystem.paths().filter((name) => name.endsWith(".data"))) {
         const bytes = contentsOf(fixture, path);
-        for (let at = 64; at + 24 < bytes.length; ) {
+        for (let at = 64; at + 24 < bytes.length;) {
           const word = bytes.readUInt32LE(at + 4);
           if (word >>> 8 === 0) break;
           const place = `${bytes.toString("hex", at, at + 4)} at ${at}`;

@@ -143,7 +143,7 @@ describe("while keys move to a merge's new file", () => {
     });
     const put = (number: number) =>
       db.put(String(number % 10_000).padStart(8, "0"), "x".repeat(56));
-    for (let number = 0; db.stats().deadBytes < deadBytes; ) {
+    for (let number = 0; db.stats().deadBytes < deadBytes;) {
       await Promise.all(Array.from({ length: 500 }, () => put(number++)));
     }
     const merge = db.merge();

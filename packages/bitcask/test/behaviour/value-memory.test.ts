@@ -15,7 +15,7 @@ function isAll(value: Uint8Array | undefined, letter: string, size: number): boo
   return value?.length === size && value.every((byte) => byte === letter.charCodeAt(0));
 }
 
-/** Tries to give the memory under `value` away; newer Nodes refuse it aloud, older ones copy. */
+/** Tries to give the memory under `value` away, which Node.js may refuse. */
 function giveAway(value: Uint8Array): void {
   const { port1, port2 } = new MessageChannel();
   try {

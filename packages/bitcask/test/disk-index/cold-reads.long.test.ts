@@ -116,7 +116,7 @@ describe("on a cold disk", () => {
     let longest = 0;
     const writing = db.batch(keys.map((key) => ({ type: "put", key, value: "2" })));
     const written = writing.then(() => true);
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       const before = disk.blockingReads;
       isDone = (await Promise.race([written, yieldToEventLoop()])) === true;
       longest = Math.max(longest, disk.blockingReads - before);

@@ -25,7 +25,7 @@ export async function fill(
 
 /** Waits until background work has stopped using the disk. */
 export async function idle({ fileSystem }: StoreFixture): Promise<void> {
-  for (let count = -1; count !== fileSystem.operationCount; ) {
+  for (let count = -1; count !== fileSystem.operationCount;) {
     count = fileSystem.operationCount;
     for (let turn = 0; turn < 50; turn++) await yieldToEventLoop();
   }

@@ -24,7 +24,7 @@ async function backupOf(disk: MemoryDisk): Promise<Buffer> {
 }
 
 function* slices(bytes: Buffer, random: SeededRandom): Generator<Uint8Array> {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const size = random.nextInt(200);
     yield bytes.subarray(at, at + size);
     at += size;

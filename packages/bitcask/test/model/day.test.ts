@@ -38,7 +38,7 @@ test.runIf(IS_THOROUGH).each<[FormName, IndexMode]>([
     let most = 0;
     let checks = 0;
     try {
-      for (const [index, next] of fc.sample(action, { numRuns: ACTIONS, seed }).entries()) {
+      for (const [index, next] of (await fc.sample(action, { numRuns: ACTIONS, seed })).entries()) {
         await subject.run(next);
         // Files that merges replace stay as long as a snapshot needs them; then they go.
         if (index % ACTIONS_HELD === 0) {

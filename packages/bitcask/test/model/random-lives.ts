@@ -53,14 +53,14 @@ export function testRandomLives(
       const length = { maxCommands: 30, size: "max" } as const;
       const commands = fc.commands([action.map((parts) => new Command(parts))], length);
       const forms = fc.constantFrom(...FORM_NAMES);
-      const extras = fc.infiniteStream(action);
-      const property = fc.asyncProperty(forms, commands, extras, async (form, life, extra) => {
+      const extras = fc.iterator(action);
+      const property = fc.property(forms, commands, extras, async (form, life, extra) => {
         let openings = 0;
         const subject = new Subject(form, index, () => tunings[openings++ % tunings.length] ?? {});
         await subject.start();
         await fc.asyncModelRun(() => ({ model: {}, real: subject }), life);
         for (let count = 0; count < MAX_EXTRA_ACTIONS && subject.needsIndexWork; count++)
-          await subject.run(extra.next().value);
+          await subject.run(extra.next().value!);
         await subject.stop();
         for (const [type, count] of subject.counts)
           counts.set(type, (counts.get(type) ?? 0) + count);

@@ -37,7 +37,7 @@ async function live(index: IndexMode, seed: number): Promise<void> {
   }
   // A requested merge takes every file, so most are left out in favour of those in the background.
   const isBackground = ({ type }: Action): boolean => type !== "merge" && type !== "scan-across";
-  for (const [round, next] of fc.sample(action, { numRuns: ROUNDS, seed }).entries()) {
+  for (const [round, next] of (await fc.sample(action, { numRuns: ROUNDS, seed })).entries()) {
     const change = changes[random.nextInt(changes.length)] as () => BatchOperation;
     await write(
       { type: "put", key: sessionKey(round + 1), value: "" },

@@ -125,7 +125,7 @@ class Input {
 
   async take(length: number): Promise<Uint8Array> {
     const bytes = new Uint8Array(length);
-    for (let filled = 0; filled < length; ) {
+    for (let filled = 0; filled < length;) {
       if (this.#rest.length === 0) this.#rest = await this.#nextChunk();
       const part = this.#rest.subarray(0, length - filled);
       bytes.set(part, filled);

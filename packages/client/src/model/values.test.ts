@@ -7,8 +7,8 @@ import { keyFromBytes, keyToBytes } from "./keys.js";
 const seed = Number(process.env["TITAN_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
 
 describe(`with TITAN_SEED=${seed}`, () => {
-  test("every well-formed string round-trips, including a byte order mark and NUL", () => {
-    fc.assert(
+  test("every well-formed string round-trips, including a byte order mark and NUL", async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: "binary" }), (text) => {
         expect(stringValues.decode(stringValues.encode(text))).toBe(text);
         if (text !== "") expect(keyFromBytes(keyToBytes(text), "string")).toBe(text);
@@ -18,9 +18,9 @@ describe(`with TITAN_SEED=${seed}`, () => {
     expect(stringValues.decode(stringValues.encode("\ufeffa\0"))).toBe("\ufeffa\0");
   });
 
-  test("every JSON value round-trips", () => {
+  test("every JSON value round-trips", async () => {
     const codec = jsonValues();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.jsonValue(), (value) => {
         expect(codec.decode(codec.encode(value as string))).toEqual(value);
       }),
@@ -28,8 +28,8 @@ describe(`with TITAN_SEED=${seed}`, () => {
     );
   });
 
-  test("bytes decode as text if and only if they are valid UTF-8", () => {
-    fc.assert(
+  test("bytes decode as text if and only if they are valid UTF-8", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         const isUtf8 = Buffer.compare(Buffer.from(Buffer.from(bytes).toString()), bytes) === 0;
         if (isUtf8)

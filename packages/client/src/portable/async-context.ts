@@ -3,7 +3,6 @@
 interface Storage<Store> {
   run<Result>(store: Store, callback: () => Result): Result;
   getStore(): Store | undefined;
-  disable(): void;
 }
 
 type StorageClass = new <Store>() => Storage<Store>;
@@ -66,13 +65,5 @@ export class AsyncLocalStorage<Store> implements Storage<Store> {
 
   getStore(): Store | undefined {
     return this.#native?.getStore() ?? this.#current;
-  }
-
-  disable(): void {
-    try {
-      this.#native?.disable();
-    } catch {
-      // Workers do not implement it, and it only saves time.
-    }
   }
 }

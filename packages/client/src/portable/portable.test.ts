@@ -2,7 +2,7 @@
 import * as buffer from "node:buffer";
 import * as crypto from "node:crypto";
 import * as util from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Bytes } from "./bytes.js";
 import { createHash, isDeepStrictEqual, isUtf8, randomInt, types } from "./index.js";
@@ -11,7 +11,7 @@ const seed = process.env["TITAN_SEED"];
 const RUNS = { numRuns: 200, ...(seed !== undefined && { seed: Number(seed) }) };
 const encodings = fc.constantFrom("utf8", "latin1", "hex", "base64", "base64url");
 
-test("bytes are encoded, decoded and ordered as by Buffer", () => {
+test("bytes are encoded, decoded and ordered as by Buffer", async () => {
   const short = fc.uint8Array({ maxLength: 3, max: 2 });
   const property = fc.property(
     fc.uint8Array(),
@@ -26,7 +26,7 @@ test("bytes are encoded, decoded and ordered as by Buffer", () => {
       expect(Bytes.compare(a, b)).toBe(Buffer.compare(a, b));
     },
   );
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });
 
 test("the byte helpers copy bytes, view an ArrayBuffer without copying, and do not throw on malformed text", () => {
@@ -42,7 +42,7 @@ test("the byte helpers copy bytes, view an ArrayBuffer without copying, and do n
   expect(Bytes.from("\ufeffa").toString()).toBe("\ufeffa");
 });
 
-test("values are compared and classified as by node:util", () => {
+test("values are compared and classified as by node:util", async () => {
   const kinds = { withMap: true, withSet: true, withBoxedValues: true };
   const values = fc.anything({
     ...kinds,
@@ -64,7 +64,7 @@ test("values are compared and classified as by node:util", () => {
       expect(check(value), name).toBe(util.types[name as keyof typeof types](value));
     }
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
   const [a, b] = [{ next: {} }, { next: {} }];
   [a.next, b.next] = [a, b];
   expect(isDeepStrictEqual(a, b)).toBe(true);

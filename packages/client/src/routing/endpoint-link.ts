@@ -30,8 +30,7 @@ import { WrongCluster } from "./cluster-identity.js";
 
 /** The `metadata` of an error for which DNS or TLS is to blame. */
 export type FailedLayer =
-  | { readonly layer: "tls" }
-  | { readonly layer: "dns"; readonly lookup: "pending" | "failed" };
+  { readonly layer: "tls" } | { readonly layer: "dns"; readonly lookup: "pending" | "failed" };
 
 /** The back-off between attempts to connect to the same endpoint. */
 const RECONNECT: BackoffBounds = { baseMs: 50, maxMs: 1_000 };

@@ -1,6 +1,6 @@
 import dns from "node:dns";
 import { once } from "node:events";
-import { createServer } from "node:http2";
+import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parseEndpoint } from "../model/endpoint-address.js";
@@ -12,7 +12,7 @@ test("connections share one DNS lookup, try both IPv4 and IPv6, and send the hos
   const seen: unknown[] = [];
   const server = createServer().listen(0, "127.0.0.1");
   onTestFinished(() => void server.close());
-  server.on("stream", (stream, headers) => {
+  server.on("stream", (stream: ServerHttp2Stream, headers) => {
     seen.push(headers[":authority"]);
     stream.on("error", () => {});
     const answer = { ":status": 200, "content-type": "application/grpc", "grpc-status": "12" };

@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { createServer } from "node:http2";
+import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { parseEndpoint } from "../model/endpoint-address.js";
@@ -11,7 +11,7 @@ test("withoutToken() sends no token, and leaves the original transport as it is"
   const seen: unknown[] = [];
   const server = createServer().listen(0, "127.0.0.1");
   onTestFinished(() => void server.close());
-  server.on("stream", (stream, headers) => {
+  server.on("stream", (stream: ServerHttp2Stream, headers) => {
     seen.push(headers.authorization);
     stream.on("error", () => {});
     const answer = { ":status": 200, "content-type": "application/grpc", "grpc-status": "12" };

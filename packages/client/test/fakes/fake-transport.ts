@@ -20,10 +20,7 @@ export type Reachability = "up" | "refused" | "silent";
 
 /** What a server does with a call: answers at once or later, fails, or never settles. */
 export type Reply =
-  | { readonly found: boolean }
-  | Promise<{ readonly found: boolean }>
-  | RpcFailure
-  | "silence";
+  { readonly found: boolean } | Promise<{ readonly found: boolean }> | RpcFailure | "silence";
 
 /** Frames of a watch; a failure or silence is the last one. */
 export type Frames =

@@ -2,7 +2,7 @@
 
 import { ManualClock } from "@titan/platform/testing";
 import { GetResponse, OpenSessionRequest, OpenSessionResponse, PutResponse } from "@titan/proto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { toFrame } from "../../src/fetch/frames.js";
 import { type ClientOptions, isClientError, TitanClient } from "../../src/fetch/index.js";
@@ -357,31 +357,27 @@ test("arbitrary response bytes in any chunking give a result, or an error that c
     trailer(`grpc-status:3\r\ngrpc-status-details-bin:${Buffer.from(some).toString("base64")}`),
   );
   const part = fc.oneof(bytes, bytes.map(toFrame), details, fc.constantFrom(STORED, OK));
-  const property = fc.asyncProperty(
-    fc.array(part, { maxLength: 3 }),
-    fc.nat(8),
-    async (parts, size) => {
-      const whole = Buffer.concat(parts);
-      const body = new ReadableStream({
-        start(queue) {
-          for (let at = 0; at < whole.length; at += size + 1)
-            queue.enqueue(whole.subarray(at, at + size + 1));
-          queue.close();
-        },
-      });
-      const { client } = answered([new Response(body, { headers: GRPC_WEB })], {
-        maxMessageBytes: 65_536,
-      });
-      const end: unknown = await client.put("k", "v").catch((error: unknown) => error);
-      if (whole.equals(Buffer.concat([STORED, OK]))) expect(end).toEqual({ revision: 7 });
-      else if (isClientError(end)) expect(end.outcome).toBe("unknown");
-      else
-        expect([whole.includes(Buffer.from(OK)), end]).toEqual([
-          true,
-          { revision: expect.any(Number) },
-        ]);
-    },
-  );
+  const property = fc.property(fc.array(part, { maxLength: 3 }), fc.nat(8), async (parts, size) => {
+    const whole = Buffer.concat(parts);
+    const body = new ReadableStream({
+      start(queue) {
+        for (let at = 0; at < whole.length; at += size + 1)
+          queue.enqueue(whole.subarray(at, at + size + 1));
+        queue.close();
+      },
+    });
+    const { client } = answered([new Response(body, { headers: GRPC_WEB })], {
+      maxMessageBytes: 65_536,
+    });
+    const end: unknown = await client.put("k", "v").catch((error: unknown) => error);
+    if (whole.equals(Buffer.concat([STORED, OK]))) expect(end).toEqual({ revision: 7 });
+    else if (isClientError(end)) expect(end.outcome).toBe("unknown");
+    else
+      expect([whole.includes(Buffer.from(OK)), end]).toEqual([
+        true,
+        { revision: expect.any(Number) },
+      ]);
+  });
   const seed = process.env["TITAN_SEED"];
   const numRuns = Number(process.env["TITAN_RUNS"] ?? 200);
   await fc.assert(property, { numRuns, ...(seed !== undefined && { seed: Number(seed) }) });

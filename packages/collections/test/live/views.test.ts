@@ -233,7 +233,8 @@ test("a live query survives a long outage, unless timeoutMs expires before its f
     message: "the live query of orders had no page within 3000 ms",
   });
   server.start();
-  await Promise.all([(await openOrders(server.client())).put(ADA), server.advance(30_000)]);
+  const writer = await openOrders(server.client());
+  await Promise.all([writer.put(ADA), server.advance(30_000)]);
   await turns(5);
   await server.advance(30_000);
   expect(await waiting).toEqual([1]);

@@ -276,7 +276,7 @@ async function watchKeys(
   const first = begin();
   watches.add(stop);
   try {
-    for (let isBegun = false; !isBegun; ) {
+    for (let isBegun = false; !isBegun;) {
       const { value } = await first.next();
       isBegun = value === undefined || value.type === "progress";
       if (value !== undefined) await report(value);

@@ -59,8 +59,7 @@ export interface PutEntry<W> {
 
 /** One write of a `batch` or a `txn`. */
 export type WriteOperation<W, Put = PutEntry<W>> =
-  | ({ readonly type: "put" } & Put)
-  | { readonly type: "delete"; readonly key: Key };
+  ({ readonly type: "put" } & Put) | { readonly type: "delete"; readonly key: Key };
 
 /** The state that `cas` expects: this value, no value, or any value. */
 export type Expected<W> = { readonly value: W } | "absent" | "present";
@@ -97,8 +96,7 @@ export type TxnCompare<W> = { readonly key: Key } & (
 );
 
 export type TxnOperation<W, Put = PutEntry<W>> =
-  | WriteOperation<W, Put>
-  | { readonly type: "get"; readonly key: Key };
+  WriteOperation<W, Put> | { readonly type: "get"; readonly key: Key };
 
 export interface TxnRequest<W, Put = PutEntry<W>, Compare = TxnCompare<W>> {
   /** The conditions. An empty list holds. An explicit `undefined` is refused. */

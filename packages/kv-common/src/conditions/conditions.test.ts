@@ -99,7 +99,7 @@ test("the check for duplicate fields in operations ignores the fields inside a v
 });
 
 test("a condition with a revision compares a raw JSON number without rounding it", () => {
-  // These are the bytes of a `JSON.rawJSON`, which Node.js 20 lacks.
+  // These are the bytes of a `JSON.rawJSON`.
   const encode = (text: unknown) => Buffer.from(text as string);
   const context = { codec: resolveValues("json"), hasRevisions: true, encode };
   const entry = { value: encode("1790000000000000001"), revision: 7 };

@@ -117,7 +117,7 @@ function findHeader(
   isHeader: (cells: readonly string[]) => boolean,
 ): Layout | undefined {
   const lines = head.split(/(?<=\n|\r(?!\n))/, HEAD_LINES);
-  for (let index = 0; index < lines.length; ) {
+  for (let index = 0; index < lines.length;) {
     const title = lines.slice(0, index);
     const text = head.slice(title.join("").length);
     // A title need not be valid CSV. If it is not, it ends with its line.

@@ -88,7 +88,7 @@ export class SortedMap<Key, Value> {
 
   #search(key: Key, count: number, entryAt: (at: number) => Entry<Key, Value> | undefined): number {
     let low = 0;
-    for (let high = count; low < high; ) {
+    for (let high = count; low < high;) {
       const middle = (low + high) >>> 1;
       if (this.#isBefore((entryAt(middle) as Entry<Key, Value>)[0], key)) low = middle + 1;
       else high = middle;

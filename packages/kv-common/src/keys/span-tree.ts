@@ -26,7 +26,7 @@ export class SpanTree<Item> {
   /** @returns the live set of all items with this span, which is valid until it becomes empty */
   add(span: TextSpan, item: Item): ReadonlySet<Item> {
     let node = this.#root;
-    for (let side; node !== undefined && (side = sideOf(span, node)); ) node = node[side];
+    for (let side; node !== undefined && (side = sideOf(span, node));) node = node[side];
     if (node !== undefined) return node.items.add(item);
     const { from, to } = span;
     const items = new Set([item]);

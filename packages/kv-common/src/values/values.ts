@@ -34,12 +34,7 @@ export interface ValueSerializer<V = unknown> {
 
 /** What `JSON.parse` can give. */
 export type JsonValue =
-  | string
-  | number
-  | boolean
-  | null
-  | readonly JsonValue[]
-  | { readonly [name: string]: JsonValue };
+  string | number | boolean | null | readonly JsonValue[] | { readonly [name: string]: JsonValue };
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -314,17 +309,12 @@ function kindOf(value: unknown): string {
   return typeof value === "string" ? JSON.stringify(value.slice(0, 40)) : typeof value;
 }
 
-/** As `String.prototype.isWellFormed`, which Node 20 has and the ES2023 types do not. */
-interface MaybeWellFormed {
-  isWellFormed(): boolean;
-}
-
 /**
  * UTF-8 bytes of `text`.
  * @throws RangeError for a lone surrogate, which an encoder would silently replace by U+FFFD
  */
 export function utf8ToBytes(text: string): Uint8Array {
-  if (!(text as unknown as MaybeWellFormed).isWellFormed()) {
+  if (!text.isWellFormed()) {
     throw new RangeError("the string has a lone surrogate and cannot be encoded as UTF-8");
   }
   return Buffer.from(text, "utf8");

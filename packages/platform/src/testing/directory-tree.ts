@@ -258,7 +258,7 @@ function apply(names: Names, { entries }: NameChange): void {
 /** The names that can be reached from the root, level by level. */
 function reachable(names: Names): Names {
   const found: Names = new Map();
-  for (let parents = new Set([ROOT]); parents.size > 0; ) {
+  for (let parents = new Set([ROOT]); parents.size > 0;) {
     const level = [...names].filter(
       ([key, { directory }]) => parents.has(directory) && !found.has(key),
     );

@@ -43,7 +43,7 @@ class PagedFile extends MemoryFile {
   }
 
   #visit(position: number, count: number, use: (part: Uint8Array, at: number) => void): void {
-    for (let at = 0; at < count; ) {
+    for (let at = 0; at < count;) {
       const index = Math.floor((position + at) / PAGE_BYTES);
       const start = (position + at) % PAGE_BYTES;
       const page = (this.#pages[index] ??= new Uint8Array(PAGE_BYTES));

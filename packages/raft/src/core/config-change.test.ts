@@ -30,16 +30,16 @@ const configChange: fc.Arbitrary<ConfigChange> = fc
 const MALFORMED = expect.objectContaining({ code: "RAFT_CONFIG_CHANGE_MALFORMED" });
 
 describe("the encoding of configuration changes", () => {
-  test("round-trips", () => {
-    fc.assert(
+  test("round-trips", async () => {
+    await fc.assert(
       fc.property(configChange, (change) => {
         expect(decodeConfigChange(encodeConfigChange(change))).toEqual(change);
       }),
     );
   });
 
-  test("round-trips for a single change", () => {
-    fc.assert(
+  test("round-trips for a single change", async () => {
+    await fc.assert(
       fc.property(memberChange, (change) => {
         const decoded = decodeConfigChange(encodeSingleConfigChange(change));
         expect(decoded).toEqual({ transition: "auto", changes: [change] });
@@ -47,8 +47,8 @@ describe("the encoding of configuration changes", () => {
     );
   });
 
-  test("decodes or refuses arbitrary bytes, without any other kind of failure", () => {
-    fc.assert(
+  test("decodes or refuses arbitrary bytes, without any other kind of failure", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), fc.boolean(), (data, single) => {
         const type = single ? "single-config-change" : "config-change";
         try {
@@ -94,8 +94,8 @@ describe("the encoding of configuration changes", () => {
 });
 
 describe("the text form of configuration changes", () => {
-  test("round-trips through formatting and parsing", () => {
-    fc.assert(
+  test("round-trips through formatting and parsing", async () => {
+    await fc.assert(
       fc.property(fc.array(memberChange), (changes) => {
         const small = changes.filter(({ node }) => node < 10 ** 15);
         expect(parseMemberChanges(formatMemberChanges(small))).toEqual(small);

@@ -14,11 +14,11 @@ const voterSet = fc
   .uniqueArray(fc.integer({ min: 1, max: 9 }), { maxLength: 7 })
   .map((ids) => new Set(ids.map(toNodeId)));
 const acks = fc.dictionary(
-  fc.constantFrom("1", "2", "3", "4", "5", "6", "7", "8", "9"),
+  fc.constantFrom<string>("1", "2", "3", "4", "5", "6", "7", "8", "9"),
   fc.integer({ min: 1, max: 20 }),
 );
 const votes = fc.dictionary(
-  fc.constantFrom("1", "2", "3", "4", "5", "6", "7", "8", "9"),
+  fc.constantFrom<string>("1", "2", "3", "4", "5", "6", "7", "8", "9"),
   fc.boolean(),
 );
 
@@ -33,8 +33,8 @@ function slowAcked(voters: ReadonlySet<NodeId>, acked: (id: NodeId) => number | 
 }
 
 describe("a majority", () => {
-  test("has the same acknowledged index as a naive count", () => {
-    fc.assert(
+  test("has the same acknowledged index as a naive count", async () => {
+    await fc.assert(
       fc.property(voterSet, acks, (voters, given) => {
         const acked = (id: NodeId): number | undefined => given[String(id)];
         expect(majorityAcked(voters, acked)).toBe(slowAcked(voters, acked));
@@ -43,8 +43,8 @@ describe("a majority", () => {
     );
   });
 
-  test("is needed in both halves of a joint configuration, in either order", () => {
-    fc.assert(
+  test("is needed in both halves of a joint configuration, in either order", async () => {
+    await fc.assert(
       fc.property(voterSet, voterSet, acks, votes, (a, b, given, cast) => {
         const acked = (id: NodeId): number | undefined => given[String(id)];
         const vote = (id: NodeId): boolean | undefined => cast[String(id)];
@@ -59,8 +59,8 @@ describe("a majority", () => {
     );
   });
 
-  test("never elects two winners, because losing either half of a joint configuration loses the election", () => {
-    fc.assert(
+  test("never elects two winners, because losing either half of a joint configuration loses the election", async () => {
+    await fc.assert(
       fc.property(voterSet, votes, (voters, cast) => {
         fc.pre(voters.size > 0);
         const vote = (id: NodeId): boolean | undefined => cast[String(id)];

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   decodeHello,
@@ -25,8 +25,8 @@ const anyWelcome: fc.Arbitrary<Welcome> = fc.record({
   to: anyId,
 });
 
-test("hello and welcome messages round-trip, and are not decoded until they are complete", () => {
-  fc.assert(
+test("hello and welcome messages round-trip, and are not decoded until they are complete", async () => {
+  await fc.assert(
     fc.property(anyHello, anyWelcome, fc.uint8Array({ maxLength: 9 }), (hello, welcome, rest) => {
       const helloBytes = encodeHello(hello);
       const welcomeBytes = encodeWelcome(welcome);
@@ -46,7 +46,7 @@ test("hello and welcome messages round-trip, and are not decoded until they are 
   );
 });
 
-test("the decoders never throw, and accept only valid messages", () => {
+test("the decoders never throw, and accept only valid messages", async () => {
   const damaged = fc
     .tuple(anyHello, fc.nat(), fc.integer({ min: 1, max: 255 }))
     .map(([hello, at, flip]) => {
@@ -54,7 +54,7 @@ test("the decoders never throw, and accept only valid messages", () => {
       bytes[at % bytes.length]! ^= flip;
       return bytes;
     });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(
         fc.uint8Array().map((bytes) => Buffer.from(bytes)),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   encodeRecords,
@@ -37,8 +37,8 @@ function cut(bytes: Buffer, sizes: readonly number[]): Buffer[] {
   return [...pieces, bytes.subarray(at)];
 }
 
-test("records round-trip however the bytes are chunked", () => {
-  fc.assert(
+test("records round-trip however the bytes are chunked", async () => {
+  await fc.assert(
     fc.property(
       fc.array(anyRecord, { maxLength: 8 }),
       fc.array(fc.integer({ min: 1, max: 9000 })),
@@ -55,8 +55,8 @@ test("records round-trip however the bytes are chunked", () => {
   );
 });
 
-test("arbitrary bytes never make a reader throw or return a spurious record", () => {
-  fc.assert(
+test("arbitrary bytes never make a reader throw or return a spurious record", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ minLength: 1 })), (pieces) => {
       expect(read(pieces.map((piece) => Buffer.from(piece))).found).toEqual([]);
     }),

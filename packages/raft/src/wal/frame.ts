@@ -132,7 +132,7 @@ export function decodeFrame(
 
 /** Finds the intact record headers in damaged bytes; their payloads may be bad. */
 export function* salvageRecordHeaders(bytes: Buffer, salt: number): Generator<RecordHeader> {
-  for (let at = 0; at + RECORD_HEADER_BYTES <= bytes.length; ) {
+  for (let at = 0; at + RECORD_HEADER_BYTES <= bytes.length;) {
     const header = decodeRecordHeader(bytes, at, salt);
     if (header !== undefined) yield header;
     const isWhole = header !== undefined && at + header.payloadBytes <= bytes.length;

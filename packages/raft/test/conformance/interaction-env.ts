@@ -103,7 +103,7 @@ export class InteractionEnv {
 
   /** Lets `nodes` do their work and receive their messages until nothing is left to do. */
   stabilize(nodes: readonly ScriptNode[]): void {
-    for (let moved = true; moved; ) {
+    for (let moved = true; moved;) {
       moved = false;
       for (const node of nodes) {
         if (!node.core.hasReady) continue;

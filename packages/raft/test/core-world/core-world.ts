@@ -182,7 +182,7 @@ class CoreWorld {
 
   #calmRound(): void {
     for (const node of this.#nodes) this.#act(node, () => node.core.tick());
-    for (let moved = true; moved; ) {
+    for (let moved = true; moved;) {
       moved = false;
       const message = this.#inFlight.shift();
       if (message !== undefined) this.#deliver(message);

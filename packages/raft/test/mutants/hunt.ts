@@ -95,6 +95,6 @@ function runSeeds(
       if (seen !== undefined) finding = { seed: running, ...seen };
       watch = setTimeout(() => breakDown("hang", `more than ${HANG_MS} ms`), HANG_MS);
     });
-    worker.on("error", (error) => breakDown("crash", error.message));
+    worker.on("error", (error: Error) => breakDown("crash", error.message));
   });
 }

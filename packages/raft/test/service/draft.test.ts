@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Draft } from "../../src/service/draft.js";
 
@@ -31,10 +31,10 @@ function objectsOf(value: unknown): unknown[] {
   return [value, ...Object.values(value).flatMap(objectsOf)];
 }
 
-test("committing a draft has the same effect as changing a plain object, and a rollback changes nothing", () => {
+test("committing a draft has the same effect as changing a plain object, and a rollback changes nothing", async () => {
   const step = fc.tuple(fc.constantFrom(...STEPS), fc.constantFrom("a", "b", "c", "1"), fc.nat(3));
   const commands = fc.array(fc.tuple(fc.array(step, { maxLength: 6 }), fc.boolean()));
-  fc.assert(
+  await fc.assert(
     fc.property(commands, (all) => {
       const state: State = { list: [{ a: 1 }, [2], 3], map: { b: [], a: {}, c: 1 } };
       for (const [steps, isKept] of all) {

@@ -44,7 +44,7 @@ export function shrink(
   let kept: readonly Operation[] = window;
   const reduce = (change: (operation: Operation) => readonly Operation[]): void => {
     for (let size = kept.length; size >= 1; size = Math.floor(size / 2)) {
-      for (let at = 0; at < kept.length && budget.checks > 0; ) {
+      for (let at = 0; at < kept.length && budget.checks > 0;) {
         const part = kept.slice(at, at + size);
         const changed = part.flatMap((one) => (one.id === failed.id ? [one] : change(one)));
         const smaller = [...kept.slice(0, at), ...changed, ...kept.slice(at + size)];

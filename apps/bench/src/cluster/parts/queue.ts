@@ -118,8 +118,8 @@ async function titanSubject(
  */
 async function startPeer(stage: Stage): Promise<Subject[]> {
   const hasPostgres = spawnSync("postgres", ["--version"]).status === 0;
-  if (!hasPostgres || Number.parseInt(process.versions.node, 10) < 22) {
-    console.error(`skipping ${PEER}: it needs postgres on the PATH, and Node.js 22 or later`);
+  if (!hasPostgres) {
+    console.error(`skipping ${PEER}: it needs postgres on the PATH`);
     return [];
   }
   const { pool, target, pids } = await startPostgres(stage, 1, []);

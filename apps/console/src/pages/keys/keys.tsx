@@ -184,7 +184,7 @@ function Toolbar({ place: { keyspace, prefix } }: { place: Place }): VNode {
 
 function Breadcrumbs({ place: { keyspace, prefix, start } }: { place: Place }): VNode {
   const crumbs: VNode[] = [];
-  for (let path = prefix; path !== ""; ) {
+  for (let path = prefix; path !== "";) {
     const parent = crumbs.length === MAX_CRUMBS ? "" : folderOf(path.slice(0, -1), delimiter.value);
     crumbs.unshift(
       <a href={linkTo({ keyspace, prefix: path })}>{escapeKey(path.slice(parent.length))}</a>,

@@ -28,8 +28,7 @@ export interface UserRule<Request> extends Audited {
  * `joiningNodes` still need a token.
  */
 export type AccessRule<Request> =
-  | UserRule<Request>
-  | (Audited & { readonly callers: "anybody" | "nodes" | "joiningNodes" });
+  UserRule<Request> | (Audited & { readonly callers: "anybody" | "nodes" | "joiningNodes" });
 
 export function users<Request>(
   needs: string,

@@ -18,11 +18,7 @@ import type { ResponseSize } from "./response-sizes.js";
  * - `refuse`, `refuseRestore`, `refuseBackup`: refused, each with its own explanation.
  */
 export type StandbyRule =
-  | "allow"
-  | "read"
-  | "consistentRead"
-  | "snapshot"
-  | `refuse${"" | "Restore" | "Backup"}`;
+  "allow" | "read" | "consistentRead" | "snapshot" | `refuse${"" | "Restore" | "Backup"}`;
 
 export interface CallRules<Request = unknown> {
   readonly access: AccessRule<Request>;

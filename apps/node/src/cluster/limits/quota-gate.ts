@@ -140,7 +140,7 @@ export class QuotaGate {
 
   async #serve(): Promise<void> {
     this.#isServing = true;
-    for (let failures = 0; this.#waiting.size > 0; ) {
+    for (let failures = 0; this.#waiting.size > 0;) {
       if (failures > 0) await sleep(this.#deps.clock, backoffMs(failures, BACKOFF));
       this.#round += 1;
       this.#intent = this.#wanted();

@@ -240,7 +240,7 @@ export class SplitDriver {
     const timeout = this.#timeouts.clone;
     replica.split.problem = "waiting for a majority of the replicas to clone their stores";
     let endMs = clock.monotonicMs() + timeout.msFor(intent);
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       const stepMs = Math.max(POLL_MS, Math.min(STEP_MS, endMs - clock.monotonicMs()));
       const stepEndMs = clock.monotonicMs() + stepMs;
       const failure = await this.#cloneMajority(replica, founders, seal, stepMs);

@@ -21,7 +21,7 @@ const MAX_MESSAGES = 1_024;
 /** Returns views of the messages in a request's body. @throws KvError */
 export function splitMessages(body: Buffer): Buffer[] {
   const messages: Buffer[] = [];
-  for (let at = 0; at < body.length; ) {
+  for (let at = 0; at < body.length;) {
     const start = at + HEADER_BYTES;
     const end = start > body.length ? Infinity : start + body.readUInt32BE(at + 1);
     if (end > body.length) throw invalidField("request", "the body ends within a gRPC-Web frame");

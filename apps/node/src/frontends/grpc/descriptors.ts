@@ -61,7 +61,7 @@ function rewrite(
 
 function decode(message: Uint8Array): Field[] {
   const fields: Field[] = [];
-  for (const reader = new ByteReader(message); reader.remaining > 0; ) {
+  for (const reader = new ByteReader(message); reader.remaining > 0;) {
     const tag = reader.varint();
     fields.push([tag >> 3, (tag & 7) === DELIMITED ? reader.sizedBytes() : reader.varint()]);
   }

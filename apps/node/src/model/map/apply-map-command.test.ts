@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { decodeJson, encodeJson } from "../json.js";
 import { applyMapCommand } from "./apply-map-command.js";
@@ -246,7 +246,7 @@ function arbitraryCommand(): fc.Arbitrary<MapCommand> {
   );
 }
 
-test("the map's invariants hold after any commands, and a refused command changes nothing", () => {
+test("the map's invariants hold after any commands, and a refused command changes nothing", async () => {
   const ids = fc.constantFrom(["ada"], ["ada", "bob"], ["ada", "bob", "cleo", "dora"]);
   const property = fc.property(
     ids,
@@ -272,7 +272,7 @@ test("the map's invariants hold after any commands, and a refused command change
       expect(replayed).toEqual(map);
     },
   );
-  fc.assert(property, { numRuns: 150, ...seedOf() });
+  await fc.assert(property, { numRuns: 150, ...seedOf() });
 });
 
 function seedOf(): { readonly seed?: number } {

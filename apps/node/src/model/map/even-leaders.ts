@@ -71,7 +71,7 @@ export function evenLeaders(
   }
 
   // Each chain lowers the greater of two loads and keeps the other below it, so the loop ends.
-  for (let hasMoved = true; hasMoved; ) {
+  for (let hasMoved = true; hasMoved;) {
     hasMoved = false;
     for (const first of leaders.values()) {
       for (const size of new Set([...first.shards].map(sizeOf))) {

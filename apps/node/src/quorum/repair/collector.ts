@@ -60,7 +60,7 @@ export class Collector {
   /** Runs a round, and another for as long as a node has more tombstones than it could mark. */
   async run(): Promise<void> {
     const { meta } = this.#deps;
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       const map = this.#deps.map.current;
       hasMore = false;
       if (meta().isLeader && (await this.#hasTombstones(map))) {

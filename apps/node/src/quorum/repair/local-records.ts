@@ -127,7 +127,7 @@ export class LocalRecords {
     let runs: Run[] = [];
     let pages = 0;
     for (const { from: first, to } of ranges) {
-      for (let from = first; from < to; ) {
+      for (let from = first; from < to;) {
         await this.pace();
         const { summaries, next } = this.page({ from, to });
         from = next;

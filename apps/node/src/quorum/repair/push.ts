@@ -22,7 +22,7 @@ export async function push(
   runs: readonly Run[],
 ): Promise<number> {
   const keys: string[] = [];
-  for (let open = runs; open.length > 0; ) {
+  for (let open = runs; open.length > 0;) {
     const matches = await match(context, map, peer, open);
     const differing = open.filter((_, at) => matches[at] !== true);
     for (const run of differing) if (run.length === 1) keys.push(...run.map(({ key }) => key));

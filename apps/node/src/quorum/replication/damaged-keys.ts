@@ -77,7 +77,7 @@ export class DamagedKeys {
 
   *#pages(): Iterable<Uint8Array[]> {
     yield Array.from(this.#keys.values(), ({ storeKey }) => storeKey);
-    for (let gt: Uint8Array | undefined = PREFIX; this.#hasMore && gt !== undefined; ) {
+    for (let gt: Uint8Array | undefined = PREFIX; this.#hasMore && gt !== undefined;) {
       const keys = this.#disk.keys({ prefix: PREFIX, gt }, CACHED_NOTES);
       yield keys.map((key) => key.subarray(1));
       gt = keys[CACHED_NOTES - 1];

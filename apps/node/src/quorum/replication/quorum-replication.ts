@@ -188,7 +188,7 @@ export class QuorumReplication implements Replication {
     const deadline = new Deadline(this.#parts.clock, scope);
     const shards = new Set<number>();
     const pending = [...items];
-    for (let width = MAX_CONCURRENT_WRITES; pending.length > 0; ) {
+    for (let width = MAX_CONCURRENT_WRITES; pending.length > 0;) {
       const scope = deadline.scope();
       scope.memory?.reuse?.();
       const overloaded: Item[] = [];

@@ -260,7 +260,7 @@ export class ReplicaCalls {
 
 function decodeStores(body: Uint8Array): StoreRequest[] {
   const requests: StoreRequest[] = [];
-  for (const reader = new ByteReader(body); reader.remaining > 0; ) {
+  for (const reader = new ByteReader(body); reader.remaining > 0;) {
     const hintFor = reader.varint();
     requests.push({ hintFor, storeKey: reader.sizedBytes(), record: readRecord(reader) });
   }
@@ -269,7 +269,7 @@ function decodeStores(body: Uint8Array): StoreRequest[] {
 
 function keysOfReads(body: Uint8Array): Uint8Array[] {
   const keys: Uint8Array[] = [];
-  for (const reader = new ByteReader(body); reader.remaining > 0; ) {
+  for (const reader = new ByteReader(body); reader.remaining > 0;) {
     if (reader.u8() === READ_KIND.probe) continue;
     keys.push(reader.sizedBytes());
     readRecord(reader);

@@ -140,7 +140,7 @@ export async function openQuorumEngine(
  */
 async function restoreIndex(engine: ShardStore): Promise<void> {
   const prefix = Uint8Array.of(AREA.records);
-  for (let gt: Uint8Array | undefined = prefix; gt !== undefined; ) {
+  for (let gt: Uint8Array | undefined = prefix; gt !== undefined;) {
     const keys = firstKeys(engine, { prefix, gt }, INDEX_PAGE_KEYS);
     const missing = keys.map(indexKeyOf).filter((key) => !engine.has(key));
     if (missing.length === 0) await new Promise((resolve) => setImmediate(resolve));

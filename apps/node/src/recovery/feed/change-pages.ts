@@ -119,7 +119,7 @@ async function collect(
   const keys = new Map<string, Candidate>();
   const end = fixed || view.revision;
   let bytes = 0;
-  for (let at = after; at < end; ) {
+  for (let at = after; at < end;) {
     if (at > after) await sleep(source.clock, 0);
     const { shard, until } = ownerAfter(map, view.shard, at);
     const history = await source.history(shard, at);

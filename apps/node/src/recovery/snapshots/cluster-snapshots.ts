@@ -257,7 +257,7 @@ export class ClusterSnapshots {
     let missing = shardCount;
     return new Promise((resolve, reject) => {
       const leaseOn = async ([node, call]: readonly [number, SnapshotLeaseCall]): Promise<void> => {
-        for (let isPending = true; isPending && missing > 0 && deadline.leftMs > 0; ) {
+        for (let isPending = true; isPending && missing > 0 && deadline.leftMs > 0;) {
           const answer = await peers.call(node, LEASE_SNAPSHOT, call, {
             timeoutMs: deadline.leftMs,
             trace: deadline.scope().trace,

@@ -144,7 +144,7 @@ export class HistoryFeed {
   async #run(): Promise<void> {
     const { signal } = this.#end;
     const { reader } = this.#deps;
-    for (let waitMs = POLL_MS; !signal.aborted; ) {
+    for (let waitMs = POLL_MS; !signal.aborted;) {
       const [lender] = this.#members;
       const spare = lender?.memory;
       const answer = await reader.read(this.#shard, this.#at, waitMs, signal, { spare });

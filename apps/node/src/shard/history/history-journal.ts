@@ -145,7 +145,7 @@ export class HistoryJournal {
    * Yields the chunks of a file, up to the first that is torn, damaged or encrypted differently.
    */
   *#chunksOf(bytes: Buffer): Generator<Buffer> {
-    for (let at = 0; at + FRAME_BYTES < bytes.length; ) {
+    for (let at = 0; at + FRAME_BYTES < bytes.length;) {
       const end = at + FRAME_BYTES + bytes.readUInt32LE(at);
       const stored = bytes.subarray(at + FRAME_BYTES, end);
       if (stored.length === 0 || crc32(stored) !== bytes.readUInt32LE(at + 4)) return;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { StoreChange } from "../store/shard-store.js";
 import { SortedChanges } from "./sorted-changes.js";
@@ -16,8 +16,8 @@ const step = fc.record({
   range,
 });
 
-test("a search returns the latest change of each key in its range, in the range's direction", () => {
-  fc.assert(
+test("a search returns the latest change of each key in its range, in the range's direction", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 5 }), (steps) => {
       const sorted = new SortedChanges([]);
       const model = new Map<string, StoreChange>();

@@ -43,7 +43,7 @@ async function* writeSnapshot(
       const head = headOf(FILE, name, size);
       let crc = crc32(head);
       yield head;
-      for (let at = 0; at < size; ) {
+      for (let at = 0; at < size;) {
         const chunk = Buffer.allocUnsafeSlow(Math.min(CHUNK_BYTES, size - at));
         const count = await handle.read(chunk, at);
         if (count === 0) throw new Error(`${path} was truncated while being read`);
@@ -126,7 +126,7 @@ async function readFile(
   const handle = await fileSystem.open(path, "create-exclusive");
   try {
     let { crc } = head;
-    for (let at = 0; at < head.length; ) {
+    for (let at = 0; at < head.length;) {
       const piece = await source.takeSome(Math.min(CHUNK_BYTES, head.length - at));
       crc = crc32(piece, crc);
       await handle.write(piece, at);
@@ -189,7 +189,7 @@ class ByteSource {
   async take(length: number): Promise<Buffer> {
     const parts: Uint8Array[] = [];
     // Collect the parts as they arrive, so that a corrupt length allocates no memory.
-    for (let left = length; left > 0; ) {
+    for (let left = length; left > 0;) {
       const part = await this.takeSome(left);
       parts.push(part);
       left -= part.length;

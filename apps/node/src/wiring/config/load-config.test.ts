@@ -108,7 +108,7 @@ test("a misspelt environment variable is refused, but another program's variable
     TITAN_PORT_7420_TCP_PROTO: "tcp",
     TITAN_ENDPOINTS: "h:1",
     TITAN_SEED: "1",
-    TITAN_REQUIRE_NODE_20: "1",
+    TITAN_REQUIRE_SEAWEEDFS: "1",
     TITAN_RAFT_CONFORMANCE_DIR: "d",
     TITAN_EMPTY: "",
   };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { seedFrom } from "@titan/platform/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { flagOf, SETTING_NAMES, variableOf } from "../../model/settings/settings.js";
 import { decodeValidText } from "../../model/settings/text-file.js";
@@ -168,7 +168,7 @@ describe("in a container", () => {
   });
 });
 
-test("arbitrary config files, variables and flags give either valid settings or a short ConfigError", () => {
+test("arbitrary config files, variables and flags give either valid settings or a short ConfigError", async () => {
   const name = fc.constantFrom(...SETTING_NAMES);
   const text = fc.oneof(fc.string(), fc.constantFrom("1", "1s", "2MiB", "h:1", "true", "1valueOf"));
   const mutated = fc
@@ -199,7 +199,7 @@ test("arbitrary config files, variables and flags give either valid settings or 
     const printed = JSON.stringify(config.settings);
     assert.equal(JSON.stringify(load({ file: printed }).settings), printed);
   });
-  fc.assert(property, {
+  await fc.assert(property, {
     seed: seedFrom(process.env, 1),
     numRuns: Number(process.env["TITAN_RUNS"] ?? 500),
   });

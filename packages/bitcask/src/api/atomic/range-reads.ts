@@ -83,7 +83,7 @@ async function readRows(
   const location = createLocation();
   const progress = new ScanProgress();
   try {
-    for (let rows = 0, bytes = 0; rows < extent.rows && bytes < maxBytes; ) {
+    for (let rows = 0, bytes = 0; rows < extent.rows && bytes < maxBytes;) {
       await cursor.prefetch?.();
       if ((cursor.hiddenKeys ?? 0) >= maxHiddenKeys) return;
       if (cursor.skip?.()) continue;

@@ -194,7 +194,7 @@ function endOfStep(state: LatestState, range: BoundedRange): string | undefined 
   if (state.store.keydir.persistent === undefined || range.from >= range.to) return undefined;
   const cursor = openCursor(state, range, false, state.store.time.ofDeletions);
   try {
-    for (let keys = 0; keys * RECORD_HEADER_BYTES <= DISK_BATCH_BYTES; ) {
+    for (let keys = 0; keys * RECORD_HEADER_BYTES <= DISK_BATCH_BYTES;) {
       if (!cursor.skip?.()) {
         if (!cursor.next()) break;
         keys += 1;

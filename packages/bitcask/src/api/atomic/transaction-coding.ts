@@ -3,7 +3,7 @@
 // The global `Buffer` is a getter, which would run for each key.
 import { Buffer } from "node:buffer";
 import { AFTER_ALL_KEYS, type TextCoding, type TransactionCoding } from "@titan/kv-common";
-import { checkValue, isWellFormed, keyBytes, valueBytes } from "../../model/bytes.js";
+import { checkValue, keyBytes, valueBytes } from "../../model/bytes.js";
 import { type Coding, createCoding } from "../../model/coding.js";
 import type { Key } from "../../model/entries.js";
 import type { ResolvedOptions } from "../../model/options.js";
@@ -50,7 +50,7 @@ function textCoding<V, K extends Key, W>(
       key.length <= maxKeyBytes &&
       Buffer.byteLength(key) === key.length,
     encodeValue(value) {
-      const isEncoded = storesStrings && typeof value === "string" && isWellFormed(value);
+      const isEncoded = storesStrings && typeof value === "string" && value.isWellFormed();
       const encoded = isEncoded ? value : coding.encodeForQueue(value);
       checkValue(encoded, maxValueBytes);
       return encoded;

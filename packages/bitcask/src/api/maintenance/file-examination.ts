@@ -99,7 +99,7 @@ export class FileExamination {
       await observer?.drain();
     });
     let rescannedAt = -1;
-    for (let from = subject.range.from; from < to; ) {
+    for (let from = subject.range.from; from < to;) {
       const { offset, fault } = await scanRecords(subject, from, to, visit, pauses);
       if (fault === undefined || (await this.#isReserve(offset))) break;
       if (offset !== rescannedAt) {

@@ -315,7 +315,7 @@ export class ValueCache implements BudgetMember {
    * Returns a segment of `queue` with room for `words`, compacting or evicting others if necessary.
    */
   #makeRoom(queue: Segment[], words: number): Segment {
-    for (let compacted = 0, evicted = 0; ; ) {
+    for (let compacted = 0, evicted = 0; ;) {
       const young = queue.at(-1);
       if (young !== undefined && this.#fits(young, words)) return young;
       const [sparse] = this.#sparse;

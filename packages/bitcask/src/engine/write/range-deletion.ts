@@ -41,7 +41,7 @@ export async function deleteInBatches(
   const merge = (): Promise<void> => unlessFull(host.merge(), () => Promise.resolve());
   const write = async (batch: Batch): Promise<void> => {
     const attempt = (): Promise<number> => batch(keys);
-    for (let mayMerge = true; ; ) {
+    for (let mayMerge = true; ;) {
       try {
         deleted += await (queue && releaseSpace ? queue.first(attempt) : attempt());
         return;

@@ -112,7 +112,7 @@ export class RecordBuffer {
     const { salt } = file;
     const unsynced = file.size - file.durableSize;
     let sequence = firstSequence;
-    for (let at = from; at < to; ) {
+    for (let at = from; at < to;) {
       const end = at + this.#recordSizeAt(at);
       const distance = unsynced + (at - from);
       view.setUint32(at + 12, Math.min(distance, MAX_UINT32), true);

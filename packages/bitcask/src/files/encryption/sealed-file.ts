@@ -88,7 +88,7 @@ export async function writeSealed(
     filled = 0;
   };
   for (const piece of contents) {
-    for (let from = 0; from < piece.length; ) {
+    for (let from = 0; from < piece.length;) {
       const part = piece.subarray(from, from + SEGMENT_BYTES - filled);
       segment.set(part, filled);
       filled += part.length;

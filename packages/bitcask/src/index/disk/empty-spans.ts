@@ -86,7 +86,7 @@ export class EmptySpans {
 
   #firstEndingAfter(key: KeyWords): number {
     let low = 0;
-    for (let high = this.#spans.length; low < high; ) {
+    for (let high = this.#spans.length; low < high;) {
       const middle = (low + high) >>> 1;
       if (compareKeyWords((this.#spans[middle] as Span).high, key) <= 0) low = middle + 1;
       else high = middle;

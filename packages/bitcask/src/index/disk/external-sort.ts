@@ -103,7 +103,7 @@ export class ExternalSort {
     const other = createLocation();
     let count = 0;
     try {
-      for (let hasMore = entries.next(); hasMore; ) {
+      for (let hasMore = entries.next(); hasMore;) {
         key.copy(entries.key);
         entries.location(newest);
         for (;;) {

@@ -328,7 +328,7 @@ export class IndexFlusher implements Flusher {
 
   async #awaitCompaction(): Promise<void> {
     const { tree } = this.#index;
-    for (let isIdle = false; tree.pressure >= 1 && !this.#isUrgent && !isIdle; ) {
+    for (let isIdle = false; tree.pressure >= 1 && !this.#isUrgent && !isIdle;) {
       this.#compactionError = undefined;
       isIdle = await new Promise<boolean>((resolve) => {
         this.#onCompacted = () => resolve(false);

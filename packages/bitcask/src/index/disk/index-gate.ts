@@ -72,7 +72,7 @@ export class IndexGate implements WriteGate {
     const header = this.#header;
     let deferrable = this.#mayDefer() ? MAX_DEFERRED_KEYS : 0;
     let deferredBytes = 0;
-    for (let at = from; at < to; ) {
+    for (let at = from; at < to;) {
       let count = 0;
       let seen = 0;
       for (; at < to && seen < KEYS_PER_PREFETCH; at += header.recordSize, seen++) {

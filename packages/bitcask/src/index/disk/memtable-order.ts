@@ -50,7 +50,7 @@ function mergePasses(words: Int32Array, entries: Int32Array, sortedWidth: number
   let from = entries;
   let into: Int32Array = new Int32Array(length);
   for (let width = sortedWidth; width < length; width *= 2) {
-    for (let out = 0; out < length; ) {
+    for (let out = 0; out < length;) {
       const middle = Math.min(length, out + width);
       const end = Math.min(length, middle + width);
       let left = out;

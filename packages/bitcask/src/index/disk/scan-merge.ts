@@ -63,7 +63,7 @@ export class ScanMerge {
     if (this.current !== undefined) {
       const parked = new ParkedEntries(this.current);
       try {
-        for (let entry = merge.next(); entry && parked.add(entry); ) entry = merge.next();
+        for (let entry = merge.next(); entry && parked.add(entry);) entry = merge.next();
       } catch {
         // The scan gets the same error when it reaches that entry.
       }

@@ -30,7 +30,7 @@ test(`no change of the index shows in a frozen view, TITAN_SEED=${SEED}`, () => 
   const { keydir, put, remove, move, times } = subject();
   let snapshot = keydir.snapshot();
   const scan = (): void => {
-    for (const cursor = keydir.cursor(); cursor.next(); );
+    for (const cursor = keydir.cursor(); cursor.next(););
   };
   const renew = (): void => {
     snapshot.release();

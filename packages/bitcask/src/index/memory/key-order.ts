@@ -75,7 +75,7 @@ export class KeyOrder {
     const separators = this.separators;
     const to = this.#freshCount;
     this.#freshCount = 0;
-    for (let from = 0; from < to; ) {
+    for (let from = 0; from < to;) {
       separators.findRecords(records, fresh, { from, to }, places);
       from = this.#place({ from, to });
     }

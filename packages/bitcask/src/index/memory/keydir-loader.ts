@@ -292,7 +292,7 @@ function* sorted(keys: KeyWords[]): Generator<void, KeyWords[]> {
   const left = yield* sorted(keys.slice(0, keys.length >>> 1));
   const right = yield* sorted(keys.slice(keys.length >>> 1));
   const merged: KeyWords[] = [];
-  for (let taken = 0; merged.length < keys.length; ) {
+  for (let taken = 0; merged.length < keys.length;) {
     const a = left[taken];
     const b = right[merged.length - taken];
     const isLeft = b === undefined || (a !== undefined && compareKeyWords(a, b) <= 0);

@@ -142,7 +142,7 @@ describe("limits", () => {
     expect(keydir.get("key 0 ", out) && out.size).toBe(7);
     expect(keydir.has(`key ${full} ${"z".repeat(full % 90)}`)).toBe(false);
     let rows = 0;
-    for (const cursor = keydir.cursor(); cursor.next(); ) rows++;
+    for (const cursor = keydir.cursor(); cursor.next();) rows++;
     expect(rows).toBe(full);
     for (let i = 0; i < full; i++) {
       assert.equal(keydir.delete(`key ${i} ${"z".repeat(i % 90)}`, ++sequence), "location");

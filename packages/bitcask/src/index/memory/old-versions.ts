@@ -78,7 +78,7 @@ export class OldVersions {
   /** Frees the versions in a restored image, from its `oldestVersion` on, one per step. */
   *dropRestored(oldestVersion: number): Generator<void> {
     const records = this.#records;
-    for (let version = oldestVersion; version !== 0; ) {
+    for (let version = oldestVersion; version !== 0;) {
       const owner = records.link(version, OWNER);
       const next = records.link(version, NEXT);
       records.free(version, false);
@@ -256,7 +256,7 @@ export class OldVersions {
 /** The first of the ascending `sequences` that is at least `sequence`. */
 function firstFrom(sequences: readonly number[], sequence: number): number | undefined {
   let low = 0;
-  for (let high = sequences.length; low < high; ) {
+  for (let high = sequences.length; low < high;) {
     const middle = (low + high) >>> 1;
     if ((sequences[middle] as number) < sequence) low = middle + 1;
     else high = middle;

@@ -50,7 +50,7 @@ test.each([true, false])(
     }
     if (!ordered) return;
     const keys: string[] = [];
-    for (const cursor = keydir.cursor(); cursor.next(); )
+    for (const cursor = keydir.cursor(); cursor.next();)
       keys.push(Buffer.from(cursor.key()).toString());
     assert.deepEqual(keys, [...model.keys()].sort());
   },

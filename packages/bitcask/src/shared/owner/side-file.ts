@@ -146,7 +146,7 @@ export class SideFile {
 
   /** Yields the complete records. @throws if the file is missing, damaged or has another key */
   *read(): Generator<ByteReader> {
-    for (const file = new ByteReader(readFileSync(this.path)); file.remaining > 0; ) {
+    for (const file = new ByteReader(readFileSync(this.path)); file.remaining > 0;) {
       let record: [checksum: number, stored: Uint8Array];
       try {
         record = [file.u32(), file.sizedBytes()];

@@ -50,7 +50,7 @@ export async function cas<V, K extends Key>(
   const { caller, codec } = view;
   const { message, conditions } = codec.compareAndSet(key, request);
   const nextOptions = sharedDeadline(view, options);
-  for (let attempt = message; conditions.length === 1; ) {
+  for (let attempt = message; conditions.length === 1;) {
     const { answer } = await caller.call("compareAndSet", attempt, nextOptions());
     const { applied, current } = answer;
     // Different bytes may encode the same value, so the comparison is repeated here.

@@ -69,7 +69,7 @@ export class ClusterSnapshotBackend implements SnapshotBackend<Read> {
       keysOnly: true,
       cursor: NO_BYTES,
     };
-    for (let cursor: Uint8Array = NO_BYTES; ; ) {
+    for (let cursor: Uint8Array = NO_BYTES; ;) {
       const handle = this.#handle as SnapshotHandle;
       const request = {
         ...page,

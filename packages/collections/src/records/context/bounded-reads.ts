@@ -43,7 +43,7 @@ export class BoundedReader {
   ): Promise<(string | undefined)[]> {
     if (maxBytes === Number.POSITIVE_INFINITY) return getMany([...keys]);
     const texts: (string | undefined)[] = [];
-    for (let bytes = 0; texts.length < keys.length && bytes < maxBytes; ) {
+    for (let bytes = 0; texts.length < keys.length && bytes < maxBytes;) {
       let largest = 1;
       const size = expectSmall ? Math.max(this.#size, this.#smallSize) : this.#size;
       const part = keys.slice(texts.length, texts.length + size);

@@ -73,7 +73,7 @@ export class Rests<Query> {
   }
 
   async #rest(): Promise<void> {
-    for (let restedMs = 0; restedMs < this.#restMs; ) {
+    for (let restedMs = 0; restedMs < this.#restMs;) {
       const delayMs = Math.ceil(this.#restMs - restedMs);
       // Also wake in real time, because a test with a fake store clock expects its page without
       // advancing that clock.

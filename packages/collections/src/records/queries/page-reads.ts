@@ -121,7 +121,7 @@ async function readPage(reading: Reading, limit: number): Promise<Rows> {
   const reader = new BoundedReader(LARGEST_READ);
   // If a record can match several times, one extra row is needed to know whether another page
   // follows.
-  for (let [size, left] = [mayRepeat ? limit + 1 : limit, PAGE_BYTES]; left > 0; ) {
+  for (let [size, left] = [mayRepeat ? limit + 1 : limit, PAGE_BYTES]; left > 0;) {
     const part = await readPart(reading, after, Math.min(size, MAX_ROWS), left, reader);
     rows.push(...part.rows);
     for (const { text } of part.rows) left -= text.length + RECORD_OVERHEAD;

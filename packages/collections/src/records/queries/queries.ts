@@ -132,7 +132,7 @@ async function count(querying: Querying, query: AnyQuery | undefined): Promise<n
     if ("count" in small) return { ...small, errors: [] };
     return scope.snapshot((tx) => work(tx, findPending), withinCollection(context, small.options));
   };
-  for (let total = 0; ; ) {
+  for (let total = 0; ;) {
     const part = await target.whenCurrent(scope, plan, read);
     await checkBounds(querying, plan, part.ends);
     await report(plan, part.errors);

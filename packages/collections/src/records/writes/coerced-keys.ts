@@ -23,8 +23,7 @@ import { readRecord } from "./generated-values.js";
 
 /** A record for probes. If it may lack defaults or migrations, `complete` returns it with them. */
 type Sample =
-  | { readonly data: unknown; readonly text?: string; readonly complete?: () => unknown }
-  | undefined;
+  { readonly data: unknown; readonly text?: string; readonly complete?: () => unknown } | undefined;
 
 /**
  * Runs the schema on one value per field. It returns the outputs, or `undefined` if they are

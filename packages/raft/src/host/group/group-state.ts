@@ -111,7 +111,7 @@ async function restoreWhole(
   await restore(chunks);
   hasReturned = true;
   // The file is fully verified only at its end, which the state machine need not have asked for.
-  for (let isDone = false; !isDone; ) {
+  for (let isDone = false; !isDone;) {
     isDone = (await chunks.next()).done === true;
     if (failure !== undefined) throw failure.error;
   }

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Entry } from "../../core/entry.js";
 import { toLogIndex, toTerm } from "../../core/ids.js";
@@ -46,8 +46,8 @@ function applyCut(entries: readonly Entry[], cuts: ReadonlySet<number>) {
   return { outcomes, applied, sessions };
 }
 
-test("results, applied commands and sessions are the same however the log is divided into batches", () => {
-  fc.assert(
+test("results, applied commands and sessions are the same however the log is divided into batches", async () => {
+  await fc.assert(
     fc.property(log, fc.uniqueArray(fc.nat(60)), (entries, cuts) => {
       const each = applyCut(entries, new Set(entries.keys()));
       const some = applyCut(entries, new Set(cuts));
@@ -58,8 +58,8 @@ test("results, applied commands and sessions are the same however the log is div
   );
 });
 
-test("a request is given to the state machine once while its session lasts", () => {
-  fc.assert(
+test("a request is given to the state machine once while its session lasts", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 5 }), { maxLength: 30 }), (requests) => {
       const commands = requests.map((request) =>
         wrapSessionCommand({ client: 1, request, answeredThrough: 0 }, Uint8Array.of(request)),
@@ -77,8 +77,8 @@ test("a request is given to the state machine once while its session lasts", () 
   );
 });
 
-test("sessions round-trip through their encoding", () => {
-  fc.assert(
+test("sessions round-trip through their encoding", async () => {
+  await fc.assert(
     fc.property(log, (entries) => {
       const { sessions } = applyCut(entries, new Set());
       const bytes = encodeSessions(sessions);
@@ -89,8 +89,8 @@ test("sessions round-trip through their encoding", () => {
   );
 });
 
-test("malformed session data is refused", () => {
-  fc.assert(
+test("malformed session data is refused", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 1, maxLength: 40 }), (bytes) => {
       try {
         decodeSessions(bytes);

@@ -178,7 +178,7 @@ export class SnapshotFiles {
 }
 
 async function* readAll(handle: FileHandle, from: number): AsyncGenerator<Uint8Array> {
-  for (let position = from; ; ) {
+  for (let position = from; ;) {
     const buffer = Buffer.allocUnsafe(READ_BYTES);
     const count = await handle.read(buffer, position);
     if (count === 0) return;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ChunkDecoder, encodeChunks } from "./snapshot-format.js";
 
@@ -29,7 +29,7 @@ const pieces = fc.array(
 describe("a snapshot's bytes", () => {
   test("round-trip however they are chunked", async () => {
     await fc.assert(
-      fc.asyncProperty(pieces, fc.integer({ min: 1, max: 400_000 }), async (given, cut) => {
+      fc.property(pieces, fc.integer({ min: 1, max: 400_000 }), async (given, cut) => {
         const encoded = await encode(given);
         const pieceBytes = Math.max(cut, Math.ceil(encoded.length / 500));
         expect(decode(encoded, pieceBytes).equals(Buffer.concat(given))).toBe(true);
@@ -41,7 +41,7 @@ describe("a snapshot's bytes", () => {
   test("are refused with a flipped bit, a truncation or trailing data", async () => {
     const given = [new Uint8Array(300_000).fill(1), new Uint8Array(10).fill(2)];
     const encoded = await encode(given);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(encoded.length - 1), fc.nat(7), (at, bit) => {
         const flipped = Buffer.from(encoded);
         flipped[at]! ^= 1 << bit;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Entry } from "../../core/entry.js";
 import { toLogIndex, toNodeId, toTerm } from "../../core/ids.js";
@@ -146,8 +146,8 @@ describe("a frame", () => {
     expect(frames.map(hex)).toEqual(messages.map((message) => hex(encodeFrame([message]))));
   });
 
-  test("round-trips arbitrary messages of arbitrary groups", () => {
-    fc.assert(
+  test("round-trips arbitrary messages of arbitrary groups", async () => {
+    await fc.assert(
       fc.property(frames, (messages) => {
         const decoded = decodeFrame(encodeFrame(messages), ENDS);
         expect(decoded).toMatchObject({ unknownSections: 0 });
@@ -168,8 +168,8 @@ describe("a frame", () => {
     expect(added).toBe(encodeFrame([{ group: 5, message }]).length - 1);
   });
 
-  test("that is truncated is dropped entirely, unless it ends at a section boundary", () => {
-    fc.assert(
+  test("that is truncated is dropped entirely, unless it ends at a section boundary", async () => {
+    await fc.assert(
       fc.property(frames, fc.nat(), (messages, cut) => {
         const frame = encodeFrame(messages);
         const decoded = decodeFrame(frame.subarray(0, cut % frame.length), ENDS);
@@ -181,8 +181,8 @@ describe("a frame", () => {
     );
   });
 
-  test("with any bytes changed never makes the decoder throw", () => {
-    fc.assert(
+  test("with any bytes changed never makes the decoder throw", async () => {
+    await fc.assert(
       fc.property(
         frames,
         fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 5 }),
@@ -195,8 +195,8 @@ describe("a frame", () => {
     );
   });
 
-  test("made of arbitrary bytes never makes the decoder throw", () => {
-    fc.assert(
+  test("made of arbitrary bytes never makes the decoder throw", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(() => decodeFrame(bytes, ENDS)).not.toThrow();
         expect(() => decodeFrame(Uint8Array.of(1, ...bytes), ENDS)).not.toThrow();

@@ -101,11 +101,7 @@ export type HistoryMessage = HistoryQuery | HistoryClaim;
 
 /** The messages that a hosted group handles itself, without its core. */
 export type HostMessage =
-  | SleepMessage
-  | LeaseMessage
-  | NoticeRequest
-  | TransferMessage
-  | BacklogNotice;
+  SleepMessage | LeaseMessage | NoticeRequest | TransferMessage | BacklogNotice;
 
 /** Asks whether the recipient follows the sender in all these terms; see `shared-probes.ts`. */
 export interface TermsRequest extends Addressed {

@@ -76,7 +76,7 @@ export class EntryCache {
   }
 
   dropFrom(tail: CachedTail, index: number): void {
-    for (let last = tail.entries.at(-1); last !== undefined && last.index >= index; ) {
+    for (let last = tail.entries.at(-1); last !== undefined && last.index >= index;) {
       tail.entries.pop();
       this.#bytes -= cost(last);
       this.#count -= 1;
@@ -86,7 +86,7 @@ export class EntryCache {
   }
 
   dropThrough(tail: CachedTail, index: number): void {
-    for (let first = tail.entries[tail.head]; first !== undefined && first.index <= index; ) {
+    for (let first = tail.entries[tail.head]; first !== undefined && first.index <= index;) {
       tail.entries[tail.head] = undefined;
       tail.head += 1;
       this.#bytes -= cost(first);

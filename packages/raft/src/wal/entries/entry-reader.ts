@@ -31,7 +31,7 @@ export function readEntries(
   to: number,
 ): readonly Entry[] {
   const entries: Entry[] = [];
-  for (let index = from; index < to; ) {
+  for (let index = from; index < to;) {
     const span = spanFrom(log, index, to);
     const buffer = Buffer.allocUnsafe(span.bytes);
     const count = files.readSync(span.segment, buffer, span.offset);

@@ -88,7 +88,7 @@ export class SegmentReader {
   async findFrame(from: number): Promise<ReadFrame | undefined> {
     const nearest = await this.frame(from);
     if (typeof nearest !== "string") return nearest;
-    for (let at = from + 1; at + FRAME_HEADER_BYTES <= this.fileBytes; ) {
+    for (let at = from + 1; at + FRAME_HEADER_BYTES <= this.fileBytes;) {
       const window = await this.bytes(at, Math.min(WINDOW_BYTES, this.fileBytes - at));
       const found = window.indexOf(FRAME_MAGIC);
       if (found < 0) {
@@ -106,7 +106,7 @@ export class SegmentReader {
   /** Offset after the last byte at or after `from` that is not zero; `from` when all are. */
   async endOfContent(from: number): Promise<number> {
     let end = from;
-    for (let at = from; at < this.fileBytes; ) {
+    for (let at = from; at < this.fileBytes;) {
       const window = await this.bytes(at, Math.min(WINDOW_BYTES, this.fileBytes - at));
       if (window.length === 0) break;
       if (!isZero(window)) end = at + window.findLastIndex((byte) => byte !== 0) + 1;

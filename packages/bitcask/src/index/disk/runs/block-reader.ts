@@ -76,7 +76,7 @@ function restartFor(view: DataView, base: number, table: number, key: KeyWords):
 export function findValue(view: DataView, base: number, key: KeyWords, isExact: boolean): number {
   const end = entriesEnd(view, base);
   let matched = 0;
-  for (let at = restartFor(view, base, end, key); at < end; ) {
+  for (let at = restartFor(view, base, end, key); at < end;) {
     const length = keyLengthAt(view, at);
     const isShort = length < LONG_KEY;
     const shared = isShort ? view.getUint8(at + 1) : view.getUint16(at + 1, true);

@@ -96,7 +96,7 @@ export class Compaction {
     const touched = new Set(
       rewritesAll ? target : inputs.flatMap((run) => overlapping(target, run)),
     );
-    for (let to = 0, isLast = false; !isLast; ) {
+    for (let to = 0, isLast = false; !isLast;) {
       let from = to;
       if (!rewritesAll) {
         const { key } = (this.#queue.inputs[0] as MergeInput<TierScanner>).entry;

@@ -258,7 +258,7 @@ function* visitDue(
   // Prefetch the expired keys, since the visitor will look each one up.
   if (height === 0 && run.files.isSlow) yield set.prefetch(dueKeys(block, time));
   let earliest = Infinity;
-  for (const reader = new BlockReader().open(block, 0); reader.next(); ) {
+  for (const reader = new BlockReader().open(block, 0); reader.next();) {
     let expiry = expiryOf(block, reader.valueAt);
     if (expiry === Infinity) continue;
     if (expiry <= time && height > 0) {
@@ -279,7 +279,7 @@ function* visitDue(
 
 function dueKeys(block: DataView, time: number): RunKey[] {
   const keys: RunKey[] = [];
-  for (const reader = new BlockReader().open(block, 0); reader.next(); ) {
+  for (const reader = new BlockReader().open(block, 0); reader.next();) {
     if (expiryOf(block, reader.valueAt) <= time) keys.push(new RunKey().copy(reader.key));
   }
   return keys;

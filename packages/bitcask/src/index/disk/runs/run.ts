@@ -357,7 +357,7 @@ export class Run {
     for (let page = 0; page < tail.filterPages; page++) {
       this.#cache.delete(this.#owner, tail.filterOffset + page * tail.filterPageBytes);
     }
-    for (const reader = new BlockReader().open(tail.directory, 0); reader.next(); ) {
+    for (const reader = new BlockReader().open(tail.directory, 0); reader.next();) {
       this.#cache.delete(this.#owner, pointerOffset(reader.view, reader.valueAt));
     }
     this.#cache.refund(this);

@@ -57,7 +57,7 @@ export function findSorted(runs: RunSet, keys: readonly SoughtKey[], answer: Ans
 
 /** @returns false if it stopped because the disk is slow */
 function searchTier(tier: Tier, keys: readonly SoughtKey[], answer: Answer): boolean {
-  for (let from = 0; from < keys.length; ) {
+  for (let from = 0; from < keys.length;) {
     if (tier[0]?.files.isSlow) return false;
     const run = tier[runIndexFor(tier, keys[from] as SoughtKey)];
     if (run === undefined) break;
@@ -65,7 +65,7 @@ function searchTier(tier: Tier, keys: readonly SoughtKey[], answer: Answer): boo
     while (from < keys.length && compareKeyWords(keys[from] as SoughtKey, first) < 0) from++;
     let to = keys.length;
     if (compareKeyWords(keys[to - 1] as SoughtKey, last) > 0) {
-      for (to = from; compareKeyWords(keys[to] as SoughtKey, last) <= 0; ) to++;
+      for (to = from; compareKeyWords(keys[to] as SoughtKey, last) <= 0;) to++;
     }
     if (!searchRun(run, keys.slice(from, to), answer)) return false;
     from = to;
@@ -91,7 +91,7 @@ function searchRun(run: Run, keys: readonly SoughtKey[], answer: Answer): boolea
       answer(key, result === FOUND ? location : undefined);
     }
   }
-  for (let from = 0; from < unread.length; ) {
+  for (let from = 0; from < unread.length;) {
     if (run.files.isSlow) return false;
     const to = endOfRead(unread, from);
     searchBlocks(run, unread.slice(from, to), answer);
