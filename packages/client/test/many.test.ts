@@ -88,6 +88,33 @@ test("the client's default timeout restarts after 5,000 puts, but a per-call tim
   expect(timeouts.slice(-2)).toEqual([1_001, 1_000]);
 });
 
+test("waiting for the window on a distant link does not use up the client's timeout", async () => {
+  const LATENCY_MS = 600;
+  const clock = new ManualClock();
+  const timeouts: number[] = [];
+  const caller = {
+    context: { clock },
+    options: { timeoutMs: 5_000, maxConcurrentCalls: 1_024 },
+    loadWindow: new LoadWindow(clock),
+    checkCallable() {},
+    call(_method: string, _put: unknown, { timeoutMs }: { timeoutMs: number }) {
+      timeouts.push(timeoutMs);
+      return new Promise<void>((resolve) => clock.schedule(LATENCY_MS, resolve));
+    },
+  };
+  const puts = entries.map(({ key }) => ({ key: Buffer.from(key), value: Buffer.alloc(10_000) }));
+  const loaded = putAll(caller as never, puts as never, {});
+  let elapsedMs = 0;
+  for (let round = 0; round < 30; round++) {
+    if (timeouts.length < COUNT) elapsedMs += LATENCY_MS;
+    clock.advance(LATENCY_MS);
+    await setImmediate();
+  }
+  await loaded;
+  expect(elapsedMs).toBeGreaterThan(5_000);
+  expect(Math.min(...timeouts)).toBe(5_000);
+});
+
 /** Within 200 ms, answers a first call after `answerMs`, and fails the next after `failMs`. */
 function failLastCall({ answerMs = 195, failMs = 5, ...init }) {
   const clock = new ManualClock();

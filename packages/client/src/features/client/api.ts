@@ -118,8 +118,8 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   /**
    * Stores entries, `[key, value]` pairs or a `Map`, each with its own revision and in any order. The
    * last entry of a key wins. A `timeoutMs` given here covers the whole call; the client's starts
-   * again after every 5,000 keys. After a failure some may have been written;
-   * {@link TitanClient.batch} writes all or nothing.
+   * again after every 5,000 keys, and while the load waits for room on the link. After a failure some
+   * may have been written; {@link TitanClient.batch} writes all or nothing.
    * @example await client.putMany(Object.entries({ a: "1", b: "2" }));
    */
   putMany(entries: Iterable<PutEntry<W> | readonly [Key, W]>, options?: PutOptions): Promise<void>;
