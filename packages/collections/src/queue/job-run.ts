@@ -159,19 +159,25 @@ export class JobRun implements IsolatedRun {
   }
 
   /**
-   * Stores the defaults that the job lacks, so that a generated one is the same in every attempt. A
-   * job that has no room for them runs as it is.
-   * @returns false if another worker has taken the job
+   * Stores the defaults that the job lacks, so that a generated one is the same in every attempt. If
+   * there is no room for them, a job runs as it is, unless they are generated: then the attempt fails.
+   * @returns false if the handler must not run
    */
   async #storeDefaults(): Promise<boolean> {
     const given = this.#value;
-    this.#value = this.#context.codec.withDefaults(given) ?? given;
+    const complete = (): Uint8Array => this.#context.codec.withDefaults(given) ?? given;
+    this.#value = complete();
     try {
       return this.#value === given || (await this.#lease(lacksRoom));
-    } catch (error) {
-      if (!lacksRoom(error)) throw error;
+    } catch (cause) {
+      if (!lacksRoom(cause)) throw cause;
+      const areConstant = toText(this.#value) === toText(complete());
       this.#value = given;
-      return true;
+      if (areConstant) return true;
+      const reason = new Error("the store has no room for the job's generated defaults", { cause });
+      this.#owner.report(reason, this.#describe(this.#attempt));
+      await this.#storeOutcome({ status: "rejected", reason });
+      return false;
     }
   }
 

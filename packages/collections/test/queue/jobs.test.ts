@@ -231,3 +231,19 @@ test("a job that has no room for a new default still runs", async () => {
   const { jobs } = await drain(await openQueue(db, "q", { schema }));
   expect(jobs()).toEqual([{ text, language: "English" }]);
 });
+
+test("a job that has no room for a generated default fails without running", async () => {
+  await using db = await Bitcask.open(":memory:", { values: "json", maxValueBytes: 1000 });
+  const text = "x".repeat(980);
+  await (await openQueue(db, "q")).add({ text });
+  const schema = z.object({
+    text: z.string(),
+    token: z.string().default(() => crypto.randomUUID()),
+  });
+  const queue = await openQueue(db, "q", { schema, backoffMs: [0] });
+  const { runs, errors } = await drain(queue);
+  expect(runs).toEqual([]);
+  const message = expect.stringContaining("no room for the job's generated defaults");
+  expect(errors).toMatchObject([{ message }, { message }]);
+  expect(await all(queue.deadLetters())).toMatchObject([{ job: { text }, error: message }]);
+});
