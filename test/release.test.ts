@@ -1,5 +1,13 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -135,7 +143,9 @@ testWithGit("a release needs a clean checkout of its tag, in its own repository"
   expect(problems({ GITHUB_REF: "refs/tags/v1.3.0" })).toContain("the tag v1.2.0");
   writeFileSync(join(root, ".changeset/late.md"), "");
   expect(problems({})).toMatch(/apply late\.md.*uncommitted/);
-  writeFileSync(join(root, ".changeset/pre.json"), '{ "changesets": ["late"] }');
+  // A prerelease moves the changesets that it has applied.
+  mkdirSync(join(root, ".changeset/pre"));
+  renameSync(join(root, ".changeset/late.md"), join(root, ".changeset/pre/late.md"));
   expect(problems({})).toBe("there are uncommitted changes");
 });
 
@@ -143,7 +153,7 @@ testWithGit("a release by hand needs its tags, but no workflow", () => {
   const root = checkout("Example/kv");
   expect(releaseProblems(root, {})).toEqual([
     "create or check out the tag v1.2.0",
-    "run `npx changeset tag` to create @titan/node@1.2.0",
+    "run `npx changeset git-tag` to create @titan/node@1.2.0",
   ]);
   for (const tag of ["v1.2.0", "@titan/node@1.2.0"]) {
     execFileSync("git", ["tag", "--no-sign", tag], { cwd: root });

@@ -6,7 +6,6 @@ import { openCafe } from "./orders.ts";
 import { listen } from "./server.ts";
 
 const directory = resolve("cafe-data");
-// This file runs from dist/.
 const publicDirectory = join(import.meta.dirname, "public");
 const cluster = optionsFromEnv();
 

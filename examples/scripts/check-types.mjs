@@ -1,6 +1,6 @@
 /**
  * Checks the examples, the programs in the docs and the packages' declarations with each of the
- * named versions of TypeScript: node scripts/check-types.mjs 5.4 5.9 latest
+ * named versions of TypeScript: node scripts/check-types.mjs 5.6 5.9 latest
  */
 import { spawnSync } from "node:child_process";
 import { readdirSync, writeFileSync } from "node:fs";

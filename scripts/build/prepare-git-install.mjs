@@ -18,11 +18,11 @@ import { execute, pnpm, ROOT, turbo } from "../toolchain.mjs";
 
 /**
  * The path of the temporary clone, by lifecycle script: npm runs `prepare` in it, and pnpm runs
- * `prepack`.
+ * `prepack`. Its versions 10 and 12 name the clone differently.
  */
 const CLONES = {
   prepare: /[\\/]_cacache[\\/]tmp[\\/]git-clone[^\\/]+$/,
-  prepack: /[\\/]tmp[\\/]_tmp_[^\\/]+$/,
+  prepack: /[\\/](tmp[\\/]_tmp_[^\\/]+|\.tmp[A-Za-z0-9]{6})$/,
 };
 
 /** The dependencies' source maps, and the TypeScript sources that these refer to. */

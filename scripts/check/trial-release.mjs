@@ -70,7 +70,7 @@ class Owner {
     this.type("npm run release:version");
     this.commit();
     this.type(`git tag v${readProject(this.clone).version}`);
-    this.type("npx changeset tag");
+    this.type("npx changeset git-tag");
   }
 
   /** Releases, and returns the names of the packages that have gained a version in the registry. */

@@ -1,7 +1,7 @@
 /** The conditions for publishing a checkout. */
 import { execFileSync } from "node:child_process";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
 import { isClone } from "../files.mjs";
 import { findStaleFiles, PLACEHOLDER, readProject } from "../project.mjs";
 import { findChanged, readRecord } from "./contents.mjs";
@@ -9,11 +9,8 @@ import { releasedVersions } from "./plan.mjs";
 import { readPackages } from "./published.mjs";
 
 function pendingChangesets(root) {
-  // In prerelease mode, changesets keeps the files that it has applied.
-  const pre = join(root, ".changeset/pre.json");
-  const applied = existsSync(pre) ? JSON.parse(readFileSync(pre, "utf8")).changesets : [];
   return readdirSync(join(root, ".changeset")).filter(
-    (file) => file.endsWith(".md") && !["README", ...applied].includes(basename(file, ".md")),
+    (file) => file.endsWith(".md") && file !== "README.md",
   );
 }
 
@@ -56,7 +53,7 @@ function tagProblems(root, { version }) {
     .map((release) => release.join("@"))
     .filter((tag) => !tags.includes(tag));
   if (missing.length > 0)
-    problems.push(`run \`npx changeset tag\` to create ${missing.join(", ")}`);
+    problems.push(`run \`npx changeset git-tag\` to create ${missing.join(", ")}`);
   return problems;
 }
 

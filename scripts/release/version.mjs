@@ -5,11 +5,11 @@
  *   node scripts/release/version.mjs          applies the changesets, for a release
  *   node scripts/release/version.mjs --next   begins the version after the last release
  */
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { ensureInstalled, pnpm, ROOT } from "../toolchain.mjs";
-import { RECORD, writeRecord } from "./contents.mjs";
+import { writeRecord } from "./contents.mjs";
 import { extendRecord, isReleaseOpen } from "./open-release.mjs";
 import { prepareRelease, readFixedGroup, setVersions } from "./plan.mjs";
 import { readManifest, readPackages } from "./published.mjs";
@@ -23,8 +23,8 @@ function releaseFiles() {
   const inPackages = readPackages(ROOT).flatMap(({ folder }) =>
     ["package.json", "CHANGELOG.md"].map((name) => join(folder, name)),
   );
-  const changesets = readdirSync(join(ROOT, ".changeset")).map((name) => `.changeset/${name}`);
-  const inRoot = ["pnpm-lock.yaml", RECORD, ...changesets].map((file) => join(ROOT, file));
+  const changesets = globSync(".changeset/**/*.{json,md}", { cwd: ROOT });
+  const inRoot = ["pnpm-lock.yaml", ...changesets].map((file) => join(ROOT, file));
   return [...inPackages, ...inRoot].filter((file) => existsSync(file));
 }
 

@@ -13,6 +13,10 @@ const DEFAULTS = {
   OTEL_NODE_RESOURCE_DETECTORS: "service",
 };
 for (const [name, value] of Object.entries(DEFAULTS)) process.env[name] ||= value;
+// The SDK accepts these values only in lower case, although the specification allows any.
+for (const [name, value] of Object.entries(process.env)) {
+  if (/^OTEL_.*_(EXPORTER|PROTOCOL)$/.test(name)) process.env[name] = value.toLowerCase();
+}
 
 const named = resourceFromAttributes({ "service.name": "titan" });
 startNodeSdk({ baseResource: defaultResource().merge(named) });

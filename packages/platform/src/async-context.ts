@@ -36,7 +36,7 @@ export function bindContext<Argument, Result>(
 export function captureIn(runtime: Runtime): () => InContext {
   const Resource = asyncHooksOf(runtime)?.AsyncResource;
   if (Resource !== undefined) {
-    // On Node 20, `AsyncResource.bind` and `AsyncLocalStorage.snapshot` cost many times as much.
+    // `AsyncResource.bind` and `AsyncLocalStorage.snapshot` cost many times as much.
     return () => {
       const resource = new Resource("Titan");
       return (work) => enterOrRun((inner) => resource.runInAsyncScope(inner), work);

@@ -23,6 +23,7 @@ test.each([
   [
     {
       OTEL_EXPORTER_OTLP_PROTOCOL: "http/protobuf",
+      OTEL_TRACES_EXPORTER: "OTLP",
       OTEL_SERVICE_NAME: "orders",
       OTEL_LOG_LEVEL: "none",
     },
