@@ -248,7 +248,7 @@ describe("planNext", () => {
     await fc.assert(
       fc.property(
         fc.array(event, { maxLength: 8 }),
-        fc.iterator(fc.boolean()),
+        fc.iterator(fc.boolean(), { minLength: Infinity }),
         (events, losses) => {
           const cluster = new ToyCluster(
             [1, 2, 3].map((number) => toyNode(number)),

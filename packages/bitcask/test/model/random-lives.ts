@@ -53,7 +53,7 @@ export function testRandomLives(
       const length = { maxCommands: 30, size: "max" } as const;
       const commands = fc.commands([action.map((parts) => new Command(parts))], length);
       const forms = fc.constantFrom(...FORM_NAMES);
-      const extras = fc.iterator(action);
+      const extras = fc.iterator(action, { minLength: Infinity });
       const property = fc.property(forms, commands, extras, async (form, life, extra) => {
         let openings = 0;
         const subject = new Subject(form, index, () => tunings[openings++ % tunings.length] ?? {});

@@ -5,7 +5,8 @@ import { INDEX_BUGS } from "./index-bugs.js";
 const bug = INDEX_BUGS.find(({ name }) => name === process.env["TITAN_PLANT"]);
 
 const config: ViteUserConfig = defineConfig({
-  test: { bail: 1, testTimeout: 0 },
+  // A cached module would have the bug of an earlier run.
+  test: { fsModuleCache: false, bail: 1, testTimeout: 0 },
   plugins: [
     {
       name: "planted bug",

@@ -6,6 +6,8 @@ const bug = LIVE_BUGS.find(({ name }) => name === process.env["TITAN_PLANT"]);
 
 const config: ViteUserConfig = defineConfig({
   test: {
+    // A cached module would have the bug of an earlier run.
+    fsModuleCache: false,
     include: ["test/live/histories.long.test.ts"],
     testNamePattern: "embedded store",
     server: { deps: { external: [/\/dist\//] } },
