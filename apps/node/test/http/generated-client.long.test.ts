@@ -63,7 +63,7 @@ test("a client generated from the OpenAPI document compiles and works", async ()
   writeFileSync(join(cwd, "main.mts"), PROGRAM);
   const run = (...args: string[]) => promisify(execFile)(process.execPath, args, { cwd });
   const options = ["--strict", "--module", "nodenext", "--types", "node", "--skipLibCheck"];
-  await run(join(MODULES, "typescript/bin/tsc"), ...options, "main.mts");
+  await run(join(MODULES, "typescript/bin/tsc"), "--ignoreConfig", ...options, "main.mts");
   const { stdout } = await run("main.mjs", `http://${apiAddress}`);
   expect(JSON.parse(stdout)).toEqual(["raw", "1", ["a/c", "a//b %2F?"], true, "KEY_NOT_FOUND"]);
 });
