@@ -71,7 +71,11 @@ function npmInstall(folder, ...specifiers) {
 }
 
 function pnpmAdd(folder, settings, ...specifiers) {
-  writeFileSync(join(folder, "pnpm-workspace.yaml"), JSON.stringify(settings));
+  // pnpm edits this file, which it cannot do if the whole file is one JSON object.
+  const lines = Object.entries(settings).map(
+    ([key, value]) => `${key}: ${JSON.stringify(value)}\n`,
+  );
+  writeFileSync(join(folder, "pnpm-workspace.yaml"), lines.join(""));
   run(folder, process.execPath, pnpmScript(), "add", ...specifiers);
 }
 

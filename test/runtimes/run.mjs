@@ -59,7 +59,8 @@ const RUNTIMES = {
     program: `node_modules/@oven/bun-${BUN_PLATFORM}/bin/bun`,
     env: { DO_NOT_TRACK: "1" },
   },
-  windows: { install: "nodejs>=26", platform: "win-64", program: "node.exe", env: WINE },
+  // This takes the newest build for Windows, of which a mirror may lack the latest versions.
+  windows: { install: "nodejs>=22", platform: "win-64", program: "node.exe", env: WINE },
 };
 
 /** Output goes through a file, because Node.js under Wine cannot write to a pipe of its host. */
