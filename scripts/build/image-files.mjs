@@ -16,7 +16,8 @@ import { basename, dirname, join, relative, resolve } from "node:path";
 import { ROOT } from "../toolchain.mjs";
 
 const SERVER = join(ROOT, "apps/node");
-const UNUSED = /^(node_modules|tests?|docs|benchmarks?|build\/(esm|esnext))$|\.(map|md|[cm]?ts)$/;
+const UNUSED =
+  /^(node_modules|tests?|docs|browser|benchmarks?|build\/(esm|esnext))$|\.(map|md|[cm]?ts)$/;
 const LEGAL = /^(licen[cs]e|notice)/i;
 const OWN = /^($|bin|dist|package\.json)/;
 

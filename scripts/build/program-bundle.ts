@@ -33,7 +33,6 @@ export function programBundle(entry: string, external: readonly string[]) {
   return {
     entry: { program: entry },
     format: ["cjs" as const],
-    target: "node26",
     // Names are kept, for stack traces and profiles.
     minifyWhitespace: true,
     external: excluded,

@@ -355,7 +355,8 @@ const WAYS = {
   },
   "pnpm-tarballs"(folder, tarballs) {
     // In pnpm's strictest layout a package finds only what it has declared.
-    pnpmAdd(folder, { overrides: overridesFor(tarballs), hoist: false }, ...tarballs);
+    const settings = { hoist: false, allowBuilds: { protobufjs: false } };
+    pnpmAdd(folder, { ...settings, overrides: overridesFor(tarballs) }, ...tarballs);
     return use(folder, { libraries: ["bitcask", "client"], cli: "titan" });
   },
   "yarn-pnp"(folder, tarballs) {
