@@ -334,7 +334,7 @@ catalogs:
       specifier: 1.20270101.1
       version: 1.20270101.1
     zod:
-      specifier: ^4.7.4
+      specifier: ^4.7.0
       version: 4.7.4
 
 overrides:
@@ -609,7 +609,7 @@ importers:
         specifier: ^10.4.0
         version: 10.4.0
       zod:
-        specifier: ^4.7.4
+        specifier: ^4.7.0
         version: 4.7.4
     devDependencies:
       '@asteasolutions/zod-to-openapi':
@@ -5267,9 +5267,6 @@ packages:
     resolution: {integrity: sha512-GZtjxm/J/4TSxuL3FNYjCmLktBTnIw/rVmKSIyKeYAZpmJB2ig9VauCC5xsa82GNKVKDAqpOn3KVzNt0zmrU0g==}
     engines: {node: '>=12'}
 
-  zod@4.7.3:
-    resolution: {integrity: sha512-N4x3/CJyZ+SUb0j05mCS8dRe/mL6/w+GfKgDUOInZ1SodEziD5XvzyuvjafW3T1zQsOFm0BFiXnY+DzH99U79g==}
-
   zod@4.7.4:
     resolution: {integrity: sha512-Zg2ELt04O4gl2YtJPEsC5je428+/edPpaegUxHdqZ39kj+NrVK3wQVhm10bcAXkr5fRwSLjLrExl6IiUnJnJyA==}
 
@@ -7441,7 +7438,7 @@ snapshots:
       package-manager-detector: 1.11.0
       parse-standard-args: 0.7.0
       tinyexec: 1.6.0
-      zod: 4.7.3
+      zod: 4.7.4
 
   fs-constants@1.0.0: {}
 
@@ -9381,7 +9378,5 @@ snapshots:
       string-width: 4.2.3
       y18n: 5.0.8
       yargs-parser: 21.1.1
-
-  zod@4.7.3: {}
 
   zod@4.7.4: {}

@@ -61,7 +61,7 @@ catalog:
   valibot: ^1.6.0
   vitest: 5.1.2
   workerd: 1.20270101.1
-  zod: ^4.7.4
+  zod: ^4.7.0
 
 # npm reads the root's package.json when it installs from a git URL, and knows neither "catalog:"
 # nor "workspace:". So that file names its tools' versions itself, and gets the commands from here.

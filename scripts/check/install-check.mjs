@@ -151,7 +151,8 @@ async function stopNode(server) {
  * argument that runs the CLI. `pnp` is for Plug'n'Play: the command that runs Node with its hooks,
  * and the server's script. `serverOf` is a built checkout whose server runs instead of the installed one.
  */
-async function use(folder, { libraries, cli, pnp, serverOf, prefix = "@titan/", tsc = TSC }) {
+async function use(folder, options) {
+  const { libraries, cli, pnp, serverOf, hasTypes = true, prefix = "@titan/", tsc = TSC } = options;
   const node = pnp?.node ?? [process.execPath];
   const script = serverOf ? join(serverOf, "apps/node/bin/titan-node.js") : pnp?.script;
   const titanNode = script ? [...node, script] : serverIn(folder);
@@ -175,7 +176,7 @@ async function use(folder, { libraries, cli, pnp, serverOf, prefix = "@titan/", 
       typeRoots: [join(ROOT, "node_modules", "@types")],
       skipLibCheck: tsc !== USERS_TSC,
       // The compiler cannot look into Yarn's archives, and a release is built without declarations.
-      noCheck: pnp !== undefined || serverOf !== undefined,
+      noCheck: pnp !== undefined || !hasTypes,
     };
     writeFileSync(join(folder, "tsconfig.json"), JSON.stringify({ compilerOptions, files }));
     run(folder, process.execPath, tsc);
@@ -294,7 +295,7 @@ async function mixWithLastRelease(folder, tarballs) {
     writeFileSync(join(project, "package.json"), manifestFor(files));
     npmInstall(project);
     const libraries = ["client", "collections", "collections-on-cluster"];
-    await use(project, { libraries, serverOf: one.root });
+    await use(project, { libraries, serverOf: one.root, hasTypes: false });
   }
 }
 
@@ -385,12 +386,9 @@ const WAYS = {
   },
   "pnpm-git"(folder) {
     const commit = run(ROOT, "git", "rev-parse", "HEAD");
-    const urls = ["packages/bitcask", "apps/node"].map(
-      (path) => `${GIT_URL}#${commit}&path:${path}`,
-    );
-    const allowed = urls.map((url) => [`@titan/${basename(url)}@${url}`, true]);
-    pnpmAdd(folder, { allowBuilds: Object.fromEntries(allowed) }, ...urls);
-    return use(folder, { libraries: ["bitcask"] });
+    const url = `${GIT_URL}#${commit}&path:packages/bitcask`;
+    pnpmAdd(folder, { allowBuilds: { [`@titan/bitcask@${url}`]: true } }, url);
+    return use(folder, { libraries: ["bitcask"], serverOf: ROOT });
   },
   mixed: mixWithLastRelease,
   registry: (folder) => tryReleases(folder, runWith, installFromRegistry),

@@ -26,7 +26,9 @@ export function findRegistry(scope) {
  * @returns {{ output?: string, code?: string }}
  */
 export function ask(registry, ...args) {
-  const flags = [`--registry=${registry}`, "--fetch-retries=0", "--prefer-online"];
+  // A configured `prefer-offline` would win, and keep a listing from before the version appeared.
+  const online = ["--prefer-online", "--prefer-offline=false"];
+  const flags = [`--registry=${registry}`, "--fetch-retries=0", ...online];
   try {
     return { output: read(...args, ...flags) };
   } catch (error) {
