@@ -55,7 +55,10 @@ export class FinishQueue {
   }
 
   #begin(isMerged: boolean): Batch {
-    const { promise: delivered, resolve: settle } = Promise.withResolvers<boolean>();
+    let settle: Batch["settle"] = () => undefined;
+    const delivered = new Promise<boolean>((resolve) => {
+      settle = resolve;
+    });
     const batch = { parts: [], isMerged, delivered, settle };
     this.#waiting.push(batch);
     process.nextTick(() => this.#sendNext());
