@@ -232,13 +232,16 @@ test("a job that has no room for a new default still runs", async () => {
   expect(jobs()).toEqual([{ text, language: "English" }]);
 });
 
-test("a job that has no room for a generated default fails without running", async () => {
+test.each([
+  ["random", () => crypto.randomUUID()],
+  ["timestamp", () => new Date().toJSON()],
+])("a job that has no room for a %s default fails without running", async (_kind, generate) => {
   await using db = await Bitcask.open(":memory:", { values: "json", maxValueBytes: 1000 });
   const text = "x".repeat(980);
   await (await openQueue(db, "q")).add({ text });
   const schema = z.object({
     text: z.string(),
-    token: z.string().default(() => crypto.randomUUID()),
+    token: z.string().default(generate),
   });
   const queue = await openQueue(db, "q", { schema, backoffMs: [0] });
   const { runs, errors } = await drain(queue);
