@@ -9,16 +9,17 @@ import { DIRECTORY, Machine } from "../crash/machine.js";
 
 /** The turns of the event loop without a disk operation after which background work counts as done. */
 const QUIET_TURNS = 12;
+/** A merge reads its inputs, looks their keys up, and may compact the index. */
+const MERGE_PASSES = 2;
 
 export class AgingMachine {
   readonly #options: InternalOptions;
   #machine: Machine;
   #operations = 0;
-  /**
-   * The bytes that the current process read to open the store, apart from an image's fixed tables and
-   * from one pass over the data files that the opening has merged.
-   */
+  /** The bytes that the current process read to open the store, apart from an image's fixed tables. */
   openingBytes = 0;
+  /** How many of those a merge during the opening may account for. */
+  mergeAllowance = 0;
   /** The bytes that merges have written to data files. */
   mergedBytes = 0;
 
@@ -48,11 +49,12 @@ export class AgingMachine {
       if (kind === "write" && path.endsWith(".data.tmp")) this.mergedBytes += length;
     };
     const dataFiles = this.fileSystem.paths().filter((path) => path.endsWith(".data"));
-    const sizes = dataFiles.map((path) => [path, this.fileSystem.contents(path).length] as const);
+    const storeBytes = this.bytes(/\.(data|run)$/);
     const db = await this.#machine.open(overrides);
     const remaining = new Set(this.fileSystem.paths());
-    for (const [path, size] of sizes) if (!remaining.has(path)) readBytes -= size;
-    this.openingBytes = Math.max(0, readBytes);
+    const hasMerged = dataFiles.some((path) => !remaining.has(path));
+    this.mergeAllowance = hasMerged ? MERGE_PASSES * storeBytes : 0;
+    this.openingBytes = readBytes;
     return db;
   }
 

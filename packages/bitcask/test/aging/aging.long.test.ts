@@ -81,6 +81,7 @@ class Life {
   /** What the manual allows the open snapshot to keep on disk. */
   #snapshotBytes = 0;
   #peakLiveBytes = 0;
+  #isYoung = true;
 
   constructor(plan: Plan, random: Random) {
     this.#plan = plan;
@@ -117,6 +118,7 @@ class Life {
       }
       await this.#awaitNextRound();
     }
+    this.#isYoung = false;
     return peaks;
   }
 
@@ -163,7 +165,8 @@ class Life {
       files: machine.sizes(/./).length,
       listedFiles: machine.listedFiles,
       indexEntries: keys,
-      openingBytes: machine.openingBytes,
+      // The openings of a young store may not have had to merge yet.
+      openingBytes: machine.openingBytes - (this.#isYoung ? 0 : machine.mergeAllowance),
       loadedBytes: 0,
       timers: machine.clock.timerCount,
     };
