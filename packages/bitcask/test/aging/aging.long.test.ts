@@ -116,7 +116,8 @@ class Life {
         const readBytes = await this.#checkContents();
         peaks.loadedBytes = Math.max(peaks.loadedBytes, readBytes);
       }
-      await this.#awaitNextRound();
+      // The young figures must include an opening after some turnover.
+      await this.#awaitNextRound(this.#isYoung && round === rounds - 1);
     }
     this.#isYoung = false;
     return peaks;
@@ -136,10 +137,11 @@ class Life {
     await this.#checkContents();
   }
 
-  async #awaitNextRound(): Promise<void> {
+  async #awaitNextRound(mustRestart: boolean): Promise<void> {
     const { program } = this.#plan;
     const isScript = program === "closing script" || program === "exiting script";
-    const restarts = isScript || (program === "restarting" && this.#random.nextInt(8) === 0);
+    const restarts =
+      isScript || (program === "restarting" && (mustRestart || this.#random.nextInt(8) === 0));
     if (!restarts) return this.#machine.pass(ROUND_MS);
     const closes = isScript ? program === "closing script" : this.#random.nextInt(2) === 0;
     if (closes) await this.#close();
