@@ -117,16 +117,7 @@ export async function openCollection(
   name: string,
   options: CollectionOptions<unknown, unknown, string, unknown>,
 ): Promise<unknown> {
-  if (typeof db?.view !== "function") {
-    throw new TypeError(
-      "openCollection() requires an open store or a client as its first argument",
-    );
-  }
-  if (typeof name !== "string" || !COLLECTION_NAME.test(name)) {
-    throw new TypeError(
-      `a collection's name has 1 to 128 letters, digits or any of _.:/@-, and may begin with as many in braces, as in "{shop}orders", unlike ${kindOf(name)}`,
-    );
-  }
+  checkTarget(db, name, "openCollection()");
   const indexes = checkDeclaration(options);
   const {
     schema,
@@ -180,6 +171,17 @@ export async function openCollection(
   };
   await deployOnOpen(context, build, { ...call, onProgress }).catch(unsupported);
   return createCollection(context);
+}
+
+export function checkTarget(db: Database, name: string, call: string): void {
+  if (typeof db?.view !== "function") {
+    throw new TypeError(`${call} requires an open store or a client as its first argument`);
+  }
+  if (typeof name !== "string" || !COLLECTION_NAME.test(name)) {
+    throw new TypeError(
+      `a collection's name has 1 to 128 letters, digits or any of _.:/@-, and may begin with as many in braces, as in "{shop}orders", unlike ${kindOf(name)}`,
+    );
+  }
 }
 
 function checkDeclaration(options: AnyOptions): GivenIndex[] {

@@ -8,6 +8,7 @@ import {
   formatEntryLine,
   type ImportTarget,
   MAX_RECORD_LENGTH,
+  readStoreKeys,
 } from "@titan/kv-common/import";
 import { createEntryReader } from "@titan/kv-common/import-reader";
 import { escapeControls, reasonOf, SystemClock } from "@titan/platform";
@@ -22,7 +23,6 @@ import { openAsGuest } from "../shared/open-shared.js";
 import { forGroup } from "../shared/settings.js";
 import { findEndpoints } from "../shared/wire/endpoint.js";
 import { describeRepair, describeStats, describeVerification, toJson } from "./describe.js";
-import { readKeys } from "./keys.js";
 import { LoadError, type LoadResult, load } from "./load.js";
 import { type CliPorts, OutputClosed } from "./ports.js";
 import {
@@ -248,6 +248,17 @@ function writeText(text: string, ports: CliPorts): Promise<void> {
 function warn(warnings: readonly string[], ports: CliPorts): void {
   for (const warning of warnings)
     ports.writeError(`bitcask: warning: ${escapeControls(warning)}\n`);
+}
+
+async function readKeys(
+  keyFiles: readonly string[],
+  ports: CliPorts,
+): Promise<BitcaskOptions["encryption"]> {
+  try {
+    return await readStoreKeys(keyFiles, { ...ports, warn: (text) => warn([text], ports) });
+  } catch (error) {
+    throw error instanceof TypeError ? new UsageError(error.message) : error;
+  }
 }
 
 function directoryOf({ arguments: [directory = ""] }: CommandLine): string {

@@ -78,10 +78,11 @@ export class DefinitionParser {
   /** The highest version that a record can have, according to the definitions read so far. */
   newestVersion = 0;
   readonly #layout: Layout;
-  readonly #migrations: readonly ListedMigration[];
+  readonly #migrations: readonly ListedMigration[] | undefined;
   #last: { readonly text: string; readonly definition: Definition } | undefined;
 
-  constructor(layout: Layout, migrations: readonly ListedMigration[]) {
+  /** @param migrations undefined for a tool that shows records as they are stored, and so fits any */
+  constructor(layout: Layout, migrations: readonly ListedMigration[] | undefined) {
     this.#migrations = migrations;
     this.#layout = layout;
   }
@@ -120,7 +121,7 @@ export class DefinitionParser {
       const message = `the primary key of ${name} is ${show(stored.key)}, not ${show(keyPath)}; to change it, copy the records to a new collection`;
       throw new CollectionError("COLLECTION_DEFINITION_CHANGED", message);
     }
-    checkAgainstStored(name, this.#migrations, stored);
+    if (this.#migrations) checkAgainstStored(name, this.#migrations, stored);
     this.newestVersion = Math.max(
       this.newestVersion,
       newestVersionOf(stored),

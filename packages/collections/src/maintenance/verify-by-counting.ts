@@ -20,6 +20,7 @@ type Counts = Pick<CheckReport, "records" | "entries">;
 export async function verifyByCounting(
   context: Context,
   options: CallOptions,
+  onProgress?: (keys: number) => void,
 ): Promise<Counts | undefined> {
   const { store, layout } = context;
   if (!hasLocalSnapshots(store)) return undefined;
@@ -29,7 +30,7 @@ export async function verifyByCounting(
     const readOnly = inOwnLine(layout, { ...options, readOnly: true, independent: true });
     await store.transaction(() => undefined, readOnly);
     snapshot = store.snapshot();
-    return await count(context, snapshot, options);
+    return await count(context, snapshot, options, onProgress);
   } catch {
     // Fall back to the sweep, which needs no long-lived snapshot. If the failure has another cause,
     // the sweep fails too and reports it.
@@ -43,6 +44,7 @@ async function count(
   context: Context,
   snapshot: LocalSnapshot,
   options: CallOptions,
+  onProgress?: (keys: number) => void,
 ): Promise<Counts | undefined> {
   const { layout, definitions } = context;
   const { stored, indexes } = definitions.parse(snapshot.getSync(layout.definitionKey));
@@ -80,6 +82,7 @@ async function count(
     sinceYield.bytes += value.length;
     if (sinceYield.keys < LARGEST_STEP && sinceYield.bytes < READ_BYTES) continue;
     sinceYield = { keys: 0, bytes: 0 };
+    onProgress?.(counts.records + counts.entries);
     await yieldToEventLoop();
   }
   return counts.entries === expectedEntries ? counts : undefined;

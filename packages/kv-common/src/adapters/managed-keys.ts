@@ -4,10 +4,8 @@
  * under the same root decides. docs/formats/collections.md and queue.md describe the keys.
  */
 import { classifyError } from "../api/errors.js";
+import { definedOwner, QUEUE_DEFINITION } from "../import/key-owners.js";
 import { DEFINITION, keyOf } from "../import/live-collections.js";
-
-const QUEUE_ROOT = /~queue(\{.*\})?$/s;
-const QUEUE_DEFINITION = "#format";
 
 export type ReadBytes = (key: Uint8Array) => Promise<Uint8Array | undefined>;
 
@@ -51,26 +49,12 @@ export class ManagedKeys {
   }
 
   async #isDefined(root: string): Promise<boolean> {
-    const isQueue = QUEUE_ROOT.test(root);
-    let stored: Uint8Array | undefined;
     try {
-      stored = await this.#read(keyOf(root, isQueue ? QUEUE_DEFINITION : DEFINITION));
+      return (await definedOwner(this.#read, root)) !== undefined;
     } catch (error) {
-      // The definition's key may be too long to exist, or outside the user's grants.
-      const { kind } = classifyError(error);
-      if (kind === "invalid-argument" || kind === "denied") return false;
+      // The definition's key may be outside the user's grants.
+      if (classifyError(error).kind === "denied") return false;
       throw error;
     }
-    const { format, indexes } = fieldsOf(stored);
-    return typeof format === "number" && (isQueue || Array.isArray(indexes));
-  }
-}
-
-function fieldsOf(json: Uint8Array | undefined): Record<string, unknown> {
-  if (json === undefined) return {};
-  try {
-    return Object(JSON.parse(Buffer.from(json).toString()));
-  } catch {
-    return {};
   }
 }

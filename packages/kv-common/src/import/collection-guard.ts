@@ -44,7 +44,7 @@ interface StoredEntry {
 export type EntryLister = (range: { prefix: Buffer; limit: 1 }) => AsyncIterable<StoredEntry>;
 
 /** What a key belongs to. Its texts are Latin-1, one character for each byte. */
-interface Part {
+export interface Part {
   /** The text before the key's first `#`. */
   readonly root: string;
   readonly name: string;
@@ -192,7 +192,8 @@ export function isCollectionKey(key: Uint8Array, value: Uint8Array): boolean {
   return partOf(key, value) !== undefined;
 }
 
-function partOf(key: Uint8Array, value: Uint8Array | undefined): Part | undefined {
+/** What a key belongs to, judged by its form and, if it is given, by its value. */
+export function partOf(key: Uint8Array, value: Uint8Array | undefined): Part | undefined {
   if (!key.includes(HASH)) return undefined;
   const text = toLatin1(key);
   const queue = text.includes("~queue") ? QUEUE_KEY.exec(text) : null;

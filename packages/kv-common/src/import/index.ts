@@ -13,7 +13,16 @@ export {
   positionText,
 } from "./input-error.js";
 export { KeyMemory } from "./key-memory.js";
+export {
+  findOwners,
+  type KeyReader,
+  type Owner,
+  ownerInRange,
+  ownerOfKey,
+  rawWriteRefusal,
+} from "./key-owners.js";
 export { type DirectWrite, LiveCollections } from "./live-collections.js";
 export { MAX_RECORD_LENGTH } from "./record-limit.js";
 export { decodeBytes, IMPORT_FORMATS, type ImportEntry, type ImportOptions } from "./records.js";
+export { readStoreKeys } from "./store-keys.js";
 export { decodeText } from "./text.js";

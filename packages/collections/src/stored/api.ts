@@ -1,0 +1,105 @@
+/** The types of a collection that is opened by its stored definition, as tools do. */
+import type { CallOptions, Remove } from "@titan/kv-common";
+import type { CheckReport, IndexStatus, Page } from "../model/api.js";
+import type { Scalar } from "../model/field-types.js";
+
+/** A record as JSON data, without the field `#version`. */
+export type StoredRecord = Record<string, unknown>;
+
+export interface CollectionDefinition {
+  /** The field with the primary key. */
+  readonly key: string;
+  /** An index is `derived` if a program's schema may compute or convert its values. */
+  readonly indexes: readonly (IndexStatus & { readonly derived?: true })[];
+  /** The migrations in their order. One that was stored without a declaration has neither field. */
+  readonly migrations: readonly {
+    readonly name?: string;
+    readonly olderVersions?: "allow" | "refuse";
+  }[];
+}
+
+/** As a collection's `Query`, with values in their stored form. */
+export interface StoredQuery extends CallOptions {
+  readonly prefix?: readonly (Scalar | null)[] | undefined;
+  readonly gt?: Scalar | null | undefined;
+  readonly gte?: Scalar | null | undefined;
+  readonly lt?: Scalar | null | undefined;
+  readonly lte?: Scalar | null | undefined;
+  readonly startsWith?: string | undefined;
+  readonly reverse?: boolean | undefined;
+  readonly limit?: number | undefined;
+  readonly cursor?: string | null | undefined;
+  readonly onError?: ((error: Error) => unknown) | undefined;
+}
+
+/** A query as a person types it. */
+export interface QueryText {
+  /** @default the primary key */
+  readonly index?: string | undefined;
+  /** Exact values for the first fields. */
+  readonly equals?: readonly string[] | undefined;
+  readonly gt?: string | undefined;
+  readonly gte?: string | undefined;
+  readonly lt?: string | undefined;
+  readonly lte?: string | undefined;
+  readonly startsWith?: string | undefined;
+}
+
+export interface StoredIndexReader {
+  /** The record with this primary key, or with this value in a unique index. */
+  get(value: unknown, options?: CallOptions): Promise<StoredRecord | undefined>;
+  list(query?: StoredQuery): Promise<Page<StoredRecord>>;
+  iterate(query?: StoredQuery): AsyncIterableIterator<StoredRecord>;
+  count(query?: StoredQuery): Promise<number>;
+}
+
+/** Methods that a `Collection` has too work as they do there without a schema or migrations. */
+export interface StoredCollection extends StoredIndexReader {
+  readonly name: string;
+  /** The definition when the collection was opened. */
+  readonly definition: CollectionDefinition;
+  /** Why records cannot be written or deleted, if a migration refuses older versions. */
+  readonly writeRefusal: string | undefined;
+  /** What to tell a person before a record is stored. */
+  readonly writeNotice: string;
+  /** All stored indexes. */
+  readonly by: Readonly<Record<string, StoredIndexReader>>;
+  /**
+   * Reads a primary key that a person has typed. `7` is a number if the collection has numbers as
+   * keys, and otherwise a string. `"7"`, with the quotes, is always a string.
+   * @throws TypeError if the keys have both types, and only the string exists
+   */
+  parseKey(text: string, options?: CallOptions): Promise<string | number>;
+  /** Reads the values of a query as `parseKey` does, and also `true`, `false` and `null`. */
+  parseQuery(query: QueryText, options?: CallOptions): Promise<StoredQuery>;
+  /** Whether some records wait for a program to migrate them, or to correct their indexed values. */
+  hasOutdatedRecords(options?: CallOptions): Promise<boolean>;
+  /**
+   * Returns the primary key of a record, and stores nothing. It does not look for duplicates.
+   * @throws what `put` throws for a record that does not fit the primary key or an index
+   */
+  check(record: unknown): string | number;
+  put(record: unknown, options?: CallOptions): Promise<StoredRecord>;
+  insert(record: unknown, options?: CallOptions): Promise<StoredRecord>;
+  putMany(records: readonly unknown[], options?: CallOptions): Promise<void>;
+  insertMany(records: readonly unknown[], options?: CallOptions): Promise<StoredRecord[]>;
+  patch(
+    key: string | number,
+    fields: StoredRecord,
+    options?: CallOptions,
+  ): Promise<StoredRecord | undefined>;
+  /**
+   * Replaces or removes a record if it still equals `seen`. Unlike after `put`, it is not migrated again.
+   * @returns in `current`, the record afterwards
+   */
+  replace(
+    key: string | number,
+    seen: StoredRecord,
+    next: StoredRecord | Remove,
+    options?: CallOptions,
+  ): Promise<{ applied: boolean; current: StoredRecord | undefined }>;
+  delete(key: string | number, options?: CallOptions): Promise<boolean>;
+  /** `onProgress` gets the number of records and entries checked so far. */
+  verify(options?: CallOptions & { onProgress?: (keys: number) => void }): Promise<CheckReport>;
+  rebuild(options?: CallOptions & { onProgress?: (keys: number) => void }): Promise<CheckReport>;
+}
