@@ -455,6 +455,9 @@ importers:
         specifier: ^0.2.2
         version: 0.2.2
     devDependencies:
+      '@titan/bitcask':
+        specifier: workspace:^
+        version: link:../../packages/bitcask
       '@titan/client':
         specifier: workspace:^
         version: link:../../packages/client

@@ -20,7 +20,10 @@ const sdkFiles: NonNullable<Options["esbuildPlugins"]>[number] = {
   },
 };
 
-const program = programBundle("src/process.ts", Object.keys(manifest.dependencies));
+const program = programBundle(
+  "src/process.ts",
+  Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies }),
+);
 
 export default defineConfig(({ clean }) => {
   // The builds run in parallel, so neither may clean up by itself.
