@@ -60,20 +60,20 @@ export class StoppedMidway extends Error {
   }
 }
 
-export interface LockFailureDetails {
+export interface CommandFailureDetails {
   readonly code: "LOCK_NOT_FREE" | "LOCK_LOST" | "NOT_STARTED" | "CLIENT_TIMEOUT";
   readonly advice: string | undefined;
-  /** Whether the lock may have been taken, or the command may have done something. */
+  /** Whether the command may have done something, such as taking a lock. */
   readonly outcome: Outcome;
   readonly exitCode: ExitCode;
 }
 
-/** A failure of `titan lock`, which has codes and exit codes of its own. */
-export class LockFailure extends Error {
-  override readonly name: string = "LockFailure";
-  readonly details: LockFailureDetails;
+/** A failure whose code, advice and exit code the command chooses itself. */
+export class CommandFailure extends Error {
+  override readonly name: string = "CommandFailure";
+  readonly details: CommandFailureDetails;
 
-  constructor(message: string, details: LockFailureDetails) {
+  constructor(message: string, details: CommandFailureDetails) {
     super(message);
     this.details = details;
   }

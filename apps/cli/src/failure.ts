@@ -5,7 +5,7 @@ import type { BackupError, BackupErrorCode } from "@titan/client/backup";
 import type { CollectionError, CollectionErrorCode } from "@titan/collections";
 import { InputError } from "@titan/kv-common/import";
 import { reasonOf } from "@titan/platform";
-import { Interrupted, LockFailure, OutputFailed, StoppedMidway, UsageError } from "./errors.js";
+import { CommandFailure, Interrupted, OutputFailed, StoppedMidway, UsageError } from "./errors.js";
 import { EXIT, type ExitCode } from "./exit-codes.js";
 import type { Environment } from "./ports.js";
 
@@ -94,7 +94,11 @@ const ADVICE_BY_REASON: Readonly<Record<string, string>> = {
   NOT_SERVING: "The server is starting or stopping. Retry shortly.",
 };
 
-const UNAVAILABLE_CODES = new Set(["CLIENT_UNAVAILABLE", "CLIENT_TIMEOUT", "CLIENT_OVERLOADED"]);
+export const UNAVAILABLE_CODES: ReadonlySet<string> = new Set([
+  "CLIENT_UNAVAILABLE",
+  "CLIENT_TIMEOUT",
+  "CLIENT_OVERLOADED",
+]);
 
 /** Checks the shape, so that printing help does not have to load the SDK. */
 export function isClientError(error: unknown): error is ClientError {
@@ -112,7 +116,7 @@ export function isClientError(error: unknown): error is ClientError {
  */
 export function failureOf(error: unknown, endpoints: readonly string[], command = ""): Failure {
   const message = reasonOf(error);
-  if (error instanceof LockFailure) {
+  if (error instanceof CommandFailure) {
     const { code, advice, outcome, exitCode } = error.details;
     return { code, message, advice, outcome, reason: undefined, exitCode };
   }
@@ -184,8 +188,8 @@ function adviceOf(
     const check = CHECK_BY_COMMAND[command] ?? "get";
     return `The write may or may not have been applied: check with \`titan ${check}\` before you retry.`;
   }
-  // Failures of TLS carry their own advice.
-  if (metadata["layer"] === "tls") return undefined;
+  // Failures of TLS and the refusal of an empty node carry their own advice.
+  if (metadata["layer"] === "tls" || metadata["node"] === "empty") return undefined;
   if (message.includes("--max-hint-bytes")) {
     return "Start the nodes that `titan members` shows as down, so that their hints are delivered.";
   }

@@ -44,7 +44,7 @@ export interface LeaseTerm {
 
 /** A child process that shares this one's input and output. */
 export interface RunningProcess {
-  /** Rejects with LockFailure `NOT_STARTED` when it could not be started. */
+  /** Rejects with CommandFailure `NOT_STARTED` when it could not be started. */
   readonly ended: Promise<ProcessEnd>;
   /** Does nothing once the process has ended. */
   kill(signal: PassedSignal): void;

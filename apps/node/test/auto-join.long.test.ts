@@ -123,9 +123,8 @@ test("with access control but no TLS, replacing a member requires the token", as
   expect(await client.get("k")).toBe("v");
 });
 
-test.each([
-  [{ nodeId: "n0" }, "requires --node-id, and --peers or --join"],
-  [{ nodeId: "n0", bootstrap: true }, "mutually exclusive"],
-])("%j is rejected", async (options, message) => {
-  await expect(startNode({ autoJoin: true, ...options })).rejects.toThrow(message);
+test("--auto-join without other nodes is rejected", async () => {
+  await expect(startNode({ autoJoin: true, nodeId: "n0" })).rejects.toThrow(
+    "requires --node-id, and --peers or --join",
+  );
 });

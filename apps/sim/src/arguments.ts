@@ -13,6 +13,7 @@ export const HELP = `Runs whole clusters under faults, in virtual time. See docs
   pnpm sim --seeds A..B     run a range, or a list such as 3,17,100..200
   pnpm sim --minutes M      run random seeds for M minutes; with --seeds, a time limit
   pnpm sim --hot-key        measure several clients that change one key
+  pnpm sim --founding       create clusters under faults, with the seeds of --seeds or --minutes
   pnpm sim --planted        search for every planted bug and print a table; --minutes limits each
   pnpm sim --scale 100x1024 measure the upkeep of so many nodes and shards; or a list of sizes
   pnpm sim --round-trips    count the round trips of everyday calls
@@ -77,6 +78,7 @@ const OPTIONS = {
   history: SWITCH,
   twice: SWITCH,
   "hot-key": SWITCH,
+  founding: SWITCH,
   "keep-going": SWITCH,
   coverage: SWITCH,
   help: SWITCH,

@@ -340,12 +340,6 @@ const DISK_FAULTS = {
     await node.restart("kill", async () => {
       node.machine.disk.wipe();
       await last();
-      const { isLong, settings, burstsMs } = cluster.scenario;
-      if (node.entry !== "alone" || isLong || Number(settings.replaceAfter) < 600_000) return;
-      // A wiped node without --join bootstraps a new cluster unless its peers contact it first. So
-      // wait until the other faults, which could block the peers, have ended.
-      await cluster.world.sleep((burstsMs.at(-1) ?? 0) + 20_000);
-      node.lacksJoin = !node.isLeaving && !cluster.hasMoved;
     });
   },
 

@@ -3,6 +3,7 @@ import { type Arguments, HELP, parseArguments } from "./arguments.js";
 import { bundleCheckout, hasLastRelease } from "./bundle.js";
 import { compareBuilds } from "./compare/command.js";
 import { commandOf, describe, explain } from "./explain.js";
+import { checkFoundings } from "./founding-run.js";
 import { measureHotKey } from "./hot-key-run.js";
 import { huntPlantedBugs } from "./planted/hunt.js";
 import { printRoundTrips } from "./round-trips/measure.js";
@@ -108,6 +109,10 @@ async function main(args: Arguments): Promise<boolean> {
   if (args["round-trips"]) return printRoundTrips(await bundleCheckout());
   if (args.planted) return huntPlantedBugs(args, await bundleCheckout());
   if (args["hot-key"]) return measureHotKey(await bundleCheckout());
+  if (args.founding) {
+    const seeds = jobsOf(args).map(({ seed }) => seed);
+    return checkFoundings(await bundleCheckout(args.bug), seeds);
+  }
   return runSeeds(args, await bundleCheckout(args.bug));
 }
 

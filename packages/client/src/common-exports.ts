@@ -48,6 +48,8 @@ export type { AlterAdmin, AlterOptions, KeyspaceChanges } from "./features/admin
 export type {
   ClusterAdmin,
   CreateKeyspaceOptions,
+  InitOptions,
+  InitStatus,
   KeyspaceInfo,
   LeaveOptions,
   QuorumSettings,

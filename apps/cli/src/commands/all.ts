@@ -12,6 +12,7 @@ import { registerCompletion } from "./completion.js";
 import { registerDoctor } from "./doctor.js";
 import { registerExport } from "./export.js";
 import { registerImport } from "./import.js";
+import { registerInit } from "./init.js";
 import {
   registerCas,
   registerDelete,
@@ -55,6 +56,7 @@ export const COMMANDS: readonly ((program: CliCommand) => void)[] = [
   registerTxn,
   registerLock,
   registerQueue,
+  registerInit,
   registerStatus,
   registerDoctor,
   registerLogLevel,

@@ -64,7 +64,7 @@ export async function clusterOf({ client, call }: CommandContext): Promise<Clust
   const { cluster, endpoint } = await client.status(undefined, call);
   if (cluster !== undefined) return cluster;
   throw new UsageError(
-    `${endpoint} is not in a cluster yet; it is waiting to bootstrap or join one`,
+    `${endpoint} is not in a cluster yet; it is waiting for titan init, or to join one`,
   );
 }
 

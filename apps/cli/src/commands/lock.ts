@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { constants } from "node:os";
 import type { Lock, Outcome } from "@titan/client";
-import { LockFailure, UsageError } from "../errors.js";
+import { CommandFailure, UsageError } from "../errors.js";
 import { EXIT, type ExitCode, toChildExitCode } from "../exit-codes.js";
 import { type Failure, failureOf, isClientError } from "../failure.js";
 import { formatDuration } from "../output/format.js";
@@ -183,10 +183,10 @@ async function warnOfRemaining(
   }
 }
 
-function noAnswer(timeoutMs: number, ttlMs: number, endpoints: readonly string[]): LockFailure {
+function noAnswer(timeoutMs: number, ttlMs: number, endpoints: readonly string[]): CommandFailure {
   const within = `no server answered within ${formatDuration(timeoutMs)}`;
   const end = `if the lock was acquired, it expires in ${formatDuration(ttlMs)}`;
-  return new LockFailure(`${within} (${endpoints.join(", ")}); ${end}`, {
+  return new CommandFailure(`${within} (${endpoints.join(", ")}); ${end}`, {
     code: "CLIENT_TIMEOUT",
     advice: "The command was not run. Try again, or allow more time with --timeout 30s.",
     outcome: "unknown",
@@ -194,15 +194,15 @@ function noAnswer(timeoutMs: number, ttlMs: number, endpoints: readonly string[]
   });
 }
 
-function notFree(message: string, outcome: Outcome): LockFailure {
+function notFree(message: string, outcome: Outcome): CommandFailure {
   const advice = "The command was not run.";
   const exitCode = EXIT.lockNotFree;
-  return new LockFailure(message, { code: "LOCK_NOT_FREE", advice, outcome, exitCode });
+  return new CommandFailure(message, { code: "LOCK_NOT_FREE", advice, outcome, exitCode });
 }
 
-function lockLost(reason: unknown): LockFailure {
+function lockLost(reason: unknown): CommandFailure {
   const why = reason instanceof Error ? reason.message : "the lock was lost";
-  return new LockFailure(`${why}; the command was terminated`, {
+  return new CommandFailure(`${why}; the command was terminated`, {
     code: "LOCK_LOST",
     advice:
       "Another client may have acquired it before the command exited. A longer --ttl tolerates longer " +

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { posixCode, reasonOf } from "@titan/platform";
-import { LockFailure } from "../errors.js";
+import { CommandFailure } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
 import type { Environment, LeaseTerm, ProcessEnd, RunningProcess } from "../ports.js";
 import { machineMs } from "./clock.js";
@@ -111,12 +111,12 @@ function killOnWindows(child: ChildProcess | undefined): void {
   spawnSync("taskkill", ["/pid", String(child.pid), "/t", "/f"], { stdio: "ignore" });
 }
 
-function notStarted(command: string, error: unknown): LockFailure {
+function notStarted(command: string, error: unknown): CommandFailure {
   const isMissing = posixCode(error) === "ENOENT";
   const message = isMissing
     ? `command not found: '${command}'`
     : `cannot run '${command}': ${reasonOf(error)}`;
-  return new LockFailure(message, {
+  return new CommandFailure(message, {
     code: "NOT_STARTED",
     advice: isMissing ? "A pipe or a list of commands needs a shell: sh -c 'a | b'." : undefined,
     outcome: "not-applied",

@@ -10,7 +10,6 @@ import { KvCalls, type Shards } from "../calls/rpc/kv-calls.js";
 import { kvHandlers } from "../calls/rpc/kv-service.js";
 import { createQuotaService } from "../calls/rpc/quota-service.js";
 import type { Cluster } from "../cluster/admin/cluster.js";
-import { started } from "../model/kv/kv-error.js";
 import type { PlacedSettings } from "../model/settings/settings.js";
 import { createMonitoringService } from "../monitoring/log-level-service.js";
 import { createBackupService } from "../recovery/backup/backup-service.js";
@@ -24,7 +23,9 @@ import { createPipelineService, type PipelinedShards } from "./grpc/pipeline-ser
 import { createWatchService } from "./grpc/watch-service.js";
 import type { CallPath } from "./node-extension.js";
 
-export interface HandlerSetup extends OpenCalls, Omit<ClusterServiceDeps, "cluster"> {
+export interface HandlerSetup
+  extends OpenCalls,
+    Omit<ClusterServiceDeps, "cluster" | "openCluster"> {
   readonly settings: PlacedSettings;
   readonly access: AccessControl;
   /** Undefined until the node belongs to a cluster. */
@@ -32,21 +33,25 @@ export interface HandlerSetup extends OpenCalls, Omit<ClusterServiceDeps, "clust
 }
 
 export function createCallPath(setup: HandlerSetup): CallPath {
-  const { settings, ports, access, calls, adminCalls } = setup;
+  const { settings, ports, access, calls, adminCalls, founding } = setup;
   const { requestTimeout } = settings;
-  const opened = () => started(setup.cluster());
+  const opened = () => {
+    const cluster = setup.cluster();
+    if (cluster === undefined) throw founding.refusal();
+    return cluster;
+  };
   const kvCalls = new KvCalls(opened);
   let pipelined: PipelinedShards | undefined;
   const shards = () => (pipelined ??= setup.cluster() && { kvCalls, router: opened().router });
   const handlers: ContractHandlers = {
     ...kvHandlers(opened, kvCalls, calls, settings),
-    ...createPipelineService(shards, calls, requestTimeout),
+    ...createPipelineService(shards, calls, requestTimeout, () => founding.refusal()),
     ...createWatchService(opened, setup, settings.scanPageBytes),
     ...createBackupService(opened, calls, settings),
     ...createFeedService(opened, calls, requestTimeout),
     ...createQuorumFeedService(opened, calls, requestTimeout),
     ...createSnapshotService(opened, calls, settings, toKvLimits(settings)),
-    ...createClusterService({ ...setup, cluster: opened }, adminCalls),
+    ...createClusterService({ ...setup, cluster: opened, openCluster: setup.cluster }, adminCalls),
     ...createStandbyService(opened, access, adminCalls),
     ...createQuotaService(opened, adminCalls),
     ...createMonitoringService(opened, adminCalls),

@@ -8,6 +8,7 @@ import type { RaftWal } from "@titan/raft/wal";
 import type { Cluster } from "../cluster/admin/cluster.js";
 import type { RolloutGate } from "../cluster/admin/rollout-gate.js";
 import type { StoreFailure } from "../cluster/control/store-failure.js";
+import { type Founding, IS_EMPTY } from "../cluster/join/founding.js";
 import type { CutStats } from "../recovery/cuts/cut-stats.js";
 import type { SnapshotLeases } from "../recovery/snapshots/snapshot-leases.js";
 import type { NodeTls } from "../security/tls/node-tls.js";
@@ -21,6 +22,7 @@ export interface WatchedParts {
   readonly nodeId?: string;
   readonly tls?: NodeTls | undefined;
   readonly failure?: StoreFailure;
+  readonly founding?: Pick<Founding, "needsInit">;
   readonly health?: { readonly isServing: boolean };
   readonly freeBytes?: () => Promise<number>;
   readonly server?: { readonly connections: { readonly open: number; readonly accepted: number } };
@@ -57,13 +59,14 @@ export function liveness({ failure }: WatchedParts): Page {
  * A node is ready if any of its Raft groups has a leader, so that one leaderless shard does not
  * make the node unavailable for all other shards.
  */
-export function readiness({ health, cluster }: WatchedParts): Page {
+export function readiness({ health, cluster, founding }: WatchedParts): Page {
+  const whyNot = founding?.needsInit === true ? IS_EMPTY : "the node is starting or stopping";
   const groups = cluster === undefined ? [] : [cluster.meta, ...cluster.replicas.replicas()];
   const hasLeader = groups.some(({ leader }) => leader !== undefined);
   // Quorum keyspaces need no leader, so a node in a minority must stay in the load balancer.
   const needsLeader = cluster?.quorum.isServing !== true;
   return pageOf([
-    ["serving", health?.isServing === true, "the node is starting or stopping"],
+    ["serving", health?.isServing === true, whyNot],
     [
       "leader",
       hasLeader || !needsLeader,

@@ -1,16 +1,14 @@
 /**
- * Takes a running node out of service if its data directory turns out to be an outdated copy, or to
- * belong to a second cluster that was created by mistake. Copies are detected by a *claim*: a token
- * that the node stores in its directory and in the cluster map, and replaces when it restarts.
+ * Takes a running node out of service if its data directory turns out to be an outdated copy. Copies
+ * are detected by a *claim*: a token that the node stores in its directory and in the cluster map,
+ * and replaces when it restarts.
  */
 
 import type { Clock, Random } from "@titan/platform";
-import type { HelloRequest } from "@titan/proto";
 import type { Cluster } from "../cluster/admin/cluster.js";
 import type { StoreFailure } from "../cluster/control/store-failure.js";
 import { IdentityClaim, type StoredClaim } from "../cluster/join/identity-claim.js";
 import type { NodeDirectory } from "../cluster/join/node-identity.js";
-import { secondClusterRefusal } from "../cluster/join/second-cluster.js";
 import type { Logger } from "../model/logger.js";
 import { presentNodes } from "../model/map/cluster-map.js";
 import type { Self } from "../model/map/genesis.js";
@@ -25,14 +23,9 @@ interface IdentityGuardDeps {
   readonly logger: Logger;
 }
 
-/** How long a connection from another cluster is remembered. Its nodes redial every two seconds. */
-const FOREIGN_CALLER_MS = 30_000;
-
 export class IdentityGuard {
   readonly #deps: IdentityGuardDeps;
   #running: { readonly cluster: Cluster; readonly claim: IdentityClaim } | undefined;
-  #foreignCallMs = -Infinity;
-  #hasMovedAlone = false;
 
   constructor(deps: IdentityGuardDeps) {
     this.#deps = deps;
@@ -48,34 +41,6 @@ export class IdentityGuard {
     const onSuperseded = (refusal: NodeError): void => this.#withdraw(cluster, refusal);
     const claim = new IdentityClaim({ ...this.#deps, self, map, meta, onSuperseded }, holding);
     this.#running = { cluster, claim };
-    this.#hasMovedAlone = holding.hasMovedAlone === true;
-  }
-
-  noteForeignCaller(): void {
-    this.#foreignCallMs = this.#deps.clock.monotonicMs();
-  }
-
-  /**
-   * Checks whether a Hello request shows that this node belongs to a second cluster. Any client can
-   * send Hello, so it is trusted only if another cluster has recently dialed the Raft port too.
-   */
-  hear(request: HelloRequest): void {
-    const { self, directory, failure, clock, logger } = this.#deps;
-    const cluster = this.#running?.cluster;
-    if (cluster === undefined || failure.hasFailed) return;
-    if (clock.monotonicMs() - this.#foreignCallMs > FOREIGN_CALLER_MS) return;
-    const refusal = secondClusterRefusal(
-      request,
-      self,
-      cluster.map.current,
-      directory.path,
-      this.#hasMovedAlone,
-    );
-    if (refusal === undefined) return;
-    directory.mark("second-cluster", `${refusal.message}\n`).catch((error: unknown) => {
-      logger.warn({ error }, "could not record on disk that this node has withdrawn");
-    });
-    this.#withdraw(cluster, refusal);
   }
 
   /** Stops the guard. Call it after the last write to the log. It never rejects. */

@@ -5,16 +5,19 @@ import { AccessControl } from "../calls/access/access-control.js";
 import { StoreFailure } from "../cluster/control/store-failure.js";
 import { createDialer } from "../cluster/join/cluster-dialer.js";
 import { loadIdentity } from "../cluster/join/enter-cluster.js";
+import { Founding } from "../cluster/join/founding.js";
 import { chooseListenAddress } from "../cluster/join/listen-address.js";
 import { reservePort } from "../cluster/join/reserved-port.js";
 import type { NodeExtension } from "../frontends/node-extension.js";
 import { type ComponentLogger, loggingAs } from "../model/logger.js";
 import { interfaceWithOnly, raftListenAddress, systemRoutes } from "../model/settings/addresses.js";
+import { isConfinedToLoopback } from "../model/settings/exposure.js";
 import type { Settings } from "../model/settings/settings.js";
 import type { StorePorts } from "../model/store-ports.js";
 import { openMonitoring } from "../monitoring/monitoring.js";
 import { openTls } from "../security/tls/node-tls.js";
 import { ClientSide } from "./client-side.js";
+import { assertProtected, assertProtectedInAdvance } from "./exposure-check.js";
 import { openData } from "./open-data.js";
 
 export interface NodeDeps {
@@ -23,7 +26,7 @@ export interface NodeDeps {
   /** Cancels a startup that is waiting for other nodes. */
   readonly signal: AbortSignal;
   readonly extension?: NodeExtension | undefined;
-  /** Called whenever the node is listening but needs other nodes to complete its startup. */
+  /** Called whenever the node is listening but needs other nodes, or `titan init`, to complete its startup. */
   readonly onWaitingForPeers?: () => void;
 }
 
@@ -38,6 +41,7 @@ export async function openLocalParts(given: Settings, deps: NodeDeps, opened: Op
   const { clock, random } = deps.ports;
   const tls = await openTls(given, { clock, logger: logger.of("tls") });
   opened.push(async () => tls?.close());
+  await assertProtectedInAdvance(given, deps.ports);
   const monitoring = await openMonitoring(given, { clock, logger, tls });
   opened.push(async () => monitoring?.close());
   const dialer = createDialer(tls);
@@ -60,11 +64,15 @@ export async function openLocalParts(given: Settings, deps: NodeDeps, opened: Op
     interfaceWithOnly,
     resolve: (host) => hostLookups().resolve(host),
   });
+  await assertProtected(settings, directory);
+  const { extension } = deps;
+  // In a compatibility mode, the other store's command line is the request for a cluster.
+  const founding = new Founding(isConfinedToLoopback(settings) || extension !== undefined, clock);
   const failure = new StoreFailure(logger);
-  const access = await AccessControl.load(settings, { clock, logger, tls, directory });
+  const access = await AccessControl.load(settings, { clock, logger, tls, directory, founding });
   const raftPort = await reservePort(raftListenAddress(settings));
   opened.push(() => raftPort.release());
-  const parts = { access, failure, identity, dialer, tls, raftPort, extension: deps.extension };
+  const parts = { access, failure, identity, dialer, tls, raftPort, extension, founding };
   const front = new ClientSide({ ...parts, settings, ports, logger, monitor: monitoring?.calls });
   const frontends = await front.listen();
   const { self, health, server, webConsole } = frontends;
@@ -72,6 +80,6 @@ export async function openLocalParts(given: Settings, deps: NodeDeps, opened: Op
   opened.push(async () => webConsole?.close());
   const isAlone = others.length + given.join.length === 0 && given.peers.length <= 1;
   tls?.checkAdvertised([self.grpcAddr, self.raftAddr], isAlone);
-  monitoring?.watch({ nodeId: self.id, failure, health, server, log });
+  monitoring?.watch({ nodeId: self.id, failure, founding, health, server, log });
   return { ...parts, ...frontends, settings, data, front, monitoring };
 }

@@ -61,8 +61,8 @@ export class RunningNode {
   readonly nodeId: string;
   /**
    * Resolves when the disk has failed, or with `NODE_CLUSTER_REFUSED` when the data directory turns
-   * out to be an outdated copy or part of a second cluster. The node then refuses every call, and
-   * should be closed and its process ended. Never rejects.
+   * out to be an outdated copy. The node then refuses every call, and should be closed and its
+   * process ended. Never rejects.
    */
   readonly storeFailed: Promise<NodeError>;
   /**

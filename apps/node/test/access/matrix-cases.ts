@@ -155,6 +155,7 @@ export const CASES: {
     { request: { name: "other" }, allowed: ADMINS },
     { request: { name: "" }, allowed: ADMINS },
   ],
+  initCluster: [{ request: {}, allowed: ADMINS }],
   setReplicationFactor: [{ request: { replicationFactor: 9 }, allowed: ADMINS }],
   growShards: [{ request: { count: 2000 }, allowed: ADMINS }],
   setAutoSplit: ADMIN,

@@ -135,24 +135,11 @@ test("a running node's address is not reassigned to another process that respond
     expect(entryOf(ada, "bob")).toMatchObject(addressesOf(bob));
   }));
 
-test("an initial member that lost its disk and bootstrapped again stops serving when a former peer returns", () =>
+test("a directory that an earlier release has marked as a second cluster does not start", () =>
   withNodes(async (nodes) => {
-    const ada = await nodes.start({ nodeId: "ada", bootstrap: true, shards: 1 });
-    const bob = await nodes.start({ nodeId: "bob", join: [ada.address] });
-    await Promise.all([ada.close(), bob.close()]);
-    await nodes.wipe("ada");
-    const again = { nodeId: "ada", bootstrap: true, shards: 1, ...addressesOf(ada) };
-    const second = await nodes.start(again);
-    const stop = new AbortController();
-    const member = nodes.start({ nodeId: "bob", ...addressesOf(bob), signal: stop.signal });
-    expect(await second.storeFailed).toMatchObject(refusal(/expects its member ada/));
-    const client = connect(second.address);
-    onTestFinished(() => client.channel.close());
-    const put = client.kv.put({ key: Buffer.from("k"), value: Buffer.from("v") });
-    expect((await failureOf(put)).reason).toBe("NOT_SERVING");
-    stop.abort();
-    await Promise.allSettled([member, second.close()]);
-    await expect(nodes.start(again)).rejects.toMatchObject(refusal(/second cluster/));
+    await (await nodes.start({ nodeId: "ada", shards: 1 })).close();
+    writeFileSync(join(nodes.dataDir("ada"), "second-cluster"), "");
+    await expect(nodes.start({ nodeId: "ada" })).rejects.toMatchObject(refusal(/second cluster/));
     await nodes.wipe(join("ada", "second-cluster"));
     await nodes.start({ nodeId: "ada" });
   }));

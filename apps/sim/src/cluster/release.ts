@@ -20,6 +20,8 @@ type Step = (...args: unknown[]) => Promise<unknown>;
 /** A compared build has only the exports of `public-api.ts`. */
 export type Release = Omit<typeof Checkout, "partsOf"> & {
   readonly partsOf: (node: RunningNode) => ReturnType<typeof Checkout.partsOf>;
+  /** Whether its nodes need `--insecure` and `titan init`, which earlier builds do not know. */
+  readonly hasInit: boolean;
 };
 
 /** The node that each server process belongs to. */
@@ -50,7 +52,10 @@ function load(name: string): unknown {
 /** @param mode the mode of the runs, on which some patches in `bundle.ts` depend */
 export function loadRelease(path: string, mode = ""): Release {
   const source = readFileSync(path, "utf8").replaceAll(/\bSIM_MODE\b/g, JSON.stringify(mode));
-  const release = loadProgram(source, path, library) as Release;
+  const release = {
+    ...(loadProgram(source, path, library) as Release),
+    hasInit: source.includes("InitCluster"),
+  };
   shrinkFiles(release);
   watchIndexes(release);
   watchHosts(release);

@@ -1,6 +1,6 @@
 /** The nodes and clients of a run, and the operator who follows `docs/operate/runbooks.md`. */
 import type { NodeOptions } from "@titan/node";
-import { World } from "@titan/testkit/world";
+import { Machine, World } from "@titan/testkit/world";
 import type { ClusterPlan, NodeLocation } from "./cluster-plan.js";
 import { OwnerChecker } from "./owner-checker.js";
 import { QuorumChecker } from "./quorum-checker.js";
@@ -28,6 +28,7 @@ interface Site {
 const RECOVERY_MS = 60_000;
 /** The largest number of addresses that `--join` accepts. */
 const MAX_JOIN_ADDRESSES = 64;
+const INIT_PAUSE_MS = 100;
 /** The CLI is upgraded before the nodes, so some upgrade runs use this checkout's SDK. */
 const NEW_SDK_EVERY = 13;
 
@@ -120,7 +121,38 @@ export class SimCluster {
     return this.replicas.map?.nodes.find((node) => node.id === id);
   }
 
+  /** Starts the nodes, and creates their cluster. */
   found(): void {
+    this.addNodes();
+    this.init();
+  }
+
+  /** Runs `titan init` until the cluster exists. */
+  init(): void {
+    const process = new Machine(this.world, "init").spawn();
+    const { clock, random } = process.ports;
+    const ask = async ({ address }: SimNode): Promise<boolean> => {
+      const sdk = new this.releases.checkout.TitanClient(
+        { endpoints: [address], discovery: false },
+        { clock, random },
+      );
+      const status = await sdk.admin.init({ timeoutMs: 2_000 }).catch(() => undefined);
+      await sdk.close();
+      return status?.clusterId !== undefined;
+    };
+    process.post(async () => {
+      while (this.replicas.map === undefined) {
+        await process.sleep(INIT_PAUSE_MS);
+        const founder = this.nodes.find(
+          ({ entry, release }) => entry !== "join" && release.hasInit,
+        );
+        if (founder !== undefined && (await ask(founder))) return;
+      }
+    });
+  }
+
+  /** Adds the nodes of the scenario, which are empty. */
+  addNodes(): void {
     const { nodes, founding, locations } = this.scenario;
     if (locations !== undefined) {
       for (const location of locations) this.addAt("peers", location);

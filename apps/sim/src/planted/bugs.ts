@@ -25,9 +25,12 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     },
     {
       name: "unanswered-join-founds-a-cluster",
-      file: "apps/node/src/cluster/join/membership.ts",
-      before: "reportWaiting(problems);",
-      after: "return bootstrapAlone(deps);",
+      file: "apps/node/src/cluster/join/first-map.ts",
+      before: "if (join.length > 0 && !autoJoin) return joinCluster(join, deps);",
+      after: `if (join.length > 0 && !autoJoin) {
+        const seeds = await Promise.all(join.map((address) => greetSeed(address, deps)));
+        return seeds.some((seed) => seed?.clusterId) ? joinCluster(join, deps) : newMap([], deps);
+      }`,
       appliesTo: ({ founding }) => founding === "join",
     },
     {

@@ -105,7 +105,7 @@ function outsideCluster(
   );
   if (cluster === undefined || member === undefined) {
     const advice =
-      "It is waiting to bootstrap (--bootstrap, --peers) or join (--join): its log shows which.";
+      "For a new cluster, run titan init. Otherwise mount its data directory, or see in its log why it cannot join.";
     return problem("cluster", meaning, advice, { cause: "waiting to found or join" });
   }
   const replace = canReplace(member.nodeId, cluster)

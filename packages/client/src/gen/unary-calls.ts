@@ -22,6 +22,7 @@ export interface UnaryCalls {
   leave: [proto.LeaveRequest, proto.LeaveResponse];
   setBalancer: [proto.SetBalancerRequest, proto.SetBalancerResponse];
   transferLeader: [proto.TransferLeaderRequest, proto.TransferLeaderResponse];
+  initCluster: [proto.InitClusterRequest, proto.InitClusterResponse];
   alterKeyspace: [proto.AlterKeyspaceRequest, proto.AlterKeyspaceResponse];
   setReplicationFactor: [proto.SetReplicationFactorRequest, proto.SetReplicationFactorResponse];
   growShards: [proto.GrowShardsRequest, proto.GrowShardsResponse];

@@ -232,6 +232,7 @@ function clusterService(self: () => FakeNode): ClusterServiceImplementation {
         self().orders.push(`transfer ${shard} ${nodeId}`);
         return {};
       }),
+    initCluster: missing,
     hello: missing,
     join: missing,
   };

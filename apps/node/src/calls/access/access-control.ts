@@ -5,7 +5,8 @@ import type { ClusterParts } from "../../cluster/admin/cluster.js";
 import type { ClusterDialer } from "../../cluster/join/cluster-dialer.js";
 import type { NodeDirectory } from "../../cluster/join/node-identity.js";
 import type { AccessState } from "../../model/map/access-state.js";
-import type { Settings } from "../../model/settings/settings.js";
+import { exposedAddresses } from "../../model/settings/exposure.js";
+import type { PlacedSettings } from "../../model/settings/settings.js";
 import type { Calls, RequestContext, ServiceHandlers } from "../rpc/calls.js";
 import { AccessAdmin } from "./access-admin.js";
 import { createAccessService } from "./access-service.js";
@@ -18,7 +19,6 @@ interface AccessControlDeps extends AuthorizerDeps {
   readonly directory: Pick<NodeDirectory, "readMap" | "writeMap">;
 }
 
-const LOOPBACK = /^(127\.[\d.]+|localhost|\[::1\]):\d+$/;
 const BACKOFF = { baseMs: 250, maxMs: 30_000 };
 
 export class AccessControl {
@@ -26,7 +26,7 @@ export class AccessControl {
   readonly #authorizer: Authorizer;
   readonly #admin: AccessAdmin;
   readonly #adminToken: string | undefined;
-  #isExposed = false;
+  readonly #isExposed: boolean;
   #isStopped = false;
   #cancelRetry: (() => void) | undefined;
 
@@ -34,21 +34,24 @@ export class AccessControl {
     deps: AccessControlDeps,
     authorizer: Authorizer,
     adminToken: string | undefined,
+    isExposed: boolean,
   ) {
     this.#deps = deps;
     this.#authorizer = authorizer;
     this.#admin = new AccessAdmin(authorizer, (map) => deps.directory.writeMap(map));
     this.#adminToken = adminToken;
+    this.#isExposed = isExposed;
   }
 
   /** @throws NodeError `NODE_CONFIG_INVALID` for a token file that cannot be used */
-  static async load(settings: Settings, deps: AccessControlDeps): Promise<AccessControl> {
+  static async load(settings: PlacedSettings, deps: AccessControlDeps): Promise<AccessControl> {
     const rootToken = await readTokenFile("--root-token-file", settings.rootTokenFile);
     const joinToken = await readTokenFile("--join-token-file", settings.joinTokenFile);
     const savedMap = await deps.directory.readMap();
     const maxStalenessMs = settings.accessMaxStaleness;
     const authorizer = new Authorizer(deps, { rootToken, savedMap, maxStalenessMs });
-    return new AccessControl(deps, authorizer, joinToken ?? rootToken);
+    const isExposed = exposedAddresses(settings).length > 0;
+    return new AccessControl(deps, authorizer, joinToken ?? rootToken, isExposed);
   }
 
   readonly callerOf = (context: RequestContext): CheckedCaller =>
@@ -83,13 +86,9 @@ export class AccessControl {
     this.#admin.servePeers(parts);
   }
 
-  /** @param addresses where the node listens */
-  open(cluster: ClusterParts, addresses: readonly string[]): void {
+  open(cluster: ClusterParts): void {
     this.#authorizer.open(cluster);
     if (this.#authorizer.hasRootToken) this.#closeCluster(1);
-    this.#isExposed = !addresses.every((address) => LOOPBACK.test(address));
-    const warning = exposureWarning(this.status());
-    if (warning !== undefined) this.#deps.logger.warn({ addresses }, warning);
   }
 
   /** The fields of GetStatus that `titan doctor` checks. */
@@ -117,19 +116,4 @@ export class AccessControl {
       this.#cancelRetry = clock.schedule(retryMs, () => this.#closeCluster(attempt + 1));
     });
   }
-}
-
-export function exposureWarning(status: ReturnType<AccessControl["status"]>): string | undefined {
-  if (!status.exposed) return undefined;
-  if (status.accessMode !== "on") {
-    return (
-      "this node listens beyond loopback without access control, so anybody who reaches it can " +
-      "read and delete all data: run titan access enable"
-    );
-  }
-  if (status.verifiesPeers) return undefined;
-  return (
-    "access control is on, but TLS is not required: tokens can be intercepted, and anybody who " +
-    "reaches the Raft port can act as a node; see docs/operate/tls.md"
-  );
 }

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { GetRequest, METHODS, WatchRequest } from "@titan/proto";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { ClusterParts } from "../../cluster/admin/cluster.js";
+import { starting } from "../../model/kv/kv-error.js";
 import { silentLogger } from "../../model/logger.js";
 import type { AccessChange } from "../../model/map/access-state.js";
 import { applyMapCommand } from "../../model/map/apply-map-command.js";
@@ -14,7 +15,6 @@ import { MapSource } from "../../model/map/map-source.js";
 import { KvCalls } from "../rpc/kv-calls.js";
 import { WATCH } from "../rpc/kv-service.js";
 import { KeySet } from "../rpc/rights.js";
-import { exposureWarning } from "./access-control.js";
 import { Authorizer } from "./authorizer.js";
 import { CheckedCaller } from "./checked-caller.js";
 import { hashToken } from "./policy.js";
@@ -100,7 +100,7 @@ async function rig() {
     info: (fields: object) => void infos.push(fields),
   };
   const authorizer = new Authorizer(
-    { clock: { schedule }, logger, tls: undefined },
+    { clock: { schedule }, logger, tls: undefined, founding: { refusal: starting } },
     { rootToken: undefined, maxStalenessMs: 10_000, savedMap: undefined },
   );
   const map = new MapSource(latest);
@@ -202,14 +202,6 @@ test("each step of a bulk delete is logged with its user, range and counts", asy
     { code: "TIMED_OUT", deleted: 2, total: 7, outcome: "unknown" },
     { deleted: 1, total: 8, outcome: "done" },
   ]);
-});
-
-test("a node warns only if it is exposed and unprotected", () => {
-  const safe = { exposed: true, accessMode: "on", verifiesPeers: true } as const;
-  expect(exposureWarning(safe)).toBeUndefined();
-  expect(exposureWarning({ ...safe, exposed: false, accessMode: "off" })).toBeUndefined();
-  expect(exposureWarning({ ...safe, accessMode: "permissive" })).toContain("titan access enable");
-  expect(exposureWarning({ ...safe, verifiesPeers: false })).toContain("TLS");
 });
 
 test("a token file may be in any common text encoding, but must contain a single long token", async () => {

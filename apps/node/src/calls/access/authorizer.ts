@@ -7,7 +7,8 @@
  */
 import type { Clock } from "@titan/platform";
 import type { ClusterParts } from "../../cluster/admin/cluster.js";
-import { KvError, started, starting } from "../../model/kv/kv-error.js";
+import type { Founding } from "../../cluster/join/founding.js";
+import { KvError, started } from "../../model/kv/kv-error.js";
 import { type Logger, loggerOf } from "../../model/logger.js";
 import {
   type AccessMode,
@@ -23,6 +24,7 @@ export interface AuthorizerDeps {
   readonly clock: Pick<Clock, "schedule">;
   readonly logger: Logger;
   readonly tls: Pick<NodeTls, "mode" | "clientCertificateOf" | "grpcConnections"> | undefined;
+  readonly founding: Pick<Founding, "refusal">;
 }
 
 interface AuthorizerOptions {
@@ -43,6 +45,8 @@ export class Authorizer {
   readonly audit: AuditLog;
   readonly tls: AuthorizerDeps["tls"];
   readonly #clock: Pick<Clock, "schedule">;
+  readonly #founding: AuthorizerDeps["founding"];
+  readonly #hasSavedMap: boolean;
   readonly #rootTokenHash: string | undefined;
   readonly #maxStalenessMs: number;
   /**
@@ -58,13 +62,15 @@ export class Authorizer {
   #cancelTick: (() => void) | undefined;
   #isStopped = false;
 
-  constructor({ clock, logger, tls }: AuthorizerDeps, options: AuthorizerOptions) {
+  constructor({ clock, logger, tls, founding }: AuthorizerDeps, options: AuthorizerOptions) {
     const { rootToken, savedMap, maxStalenessMs } = options;
     const isToken = (text: string): boolean =>
       this.#policy.byTokenHash(hashToken(text)) !== undefined;
     this.audit = new AuditLog(loggerOf(logger, "audit"), clock, isToken);
     this.tls = tls;
     this.#clock = clock;
+    this.#founding = founding;
+    this.#hasSavedMap = savedMap !== undefined;
     this.#maxStalenessMs = maxStalenessMs;
     this.#rootTokenHash = rootToken === undefined ? undefined : hashToken(rootToken);
     this.#policy = new Policy(savedMap?.access ?? NO_ACCESS_STATE, this.#rootTokenHash);
@@ -81,6 +87,11 @@ export class Authorizer {
 
   get hasRootToken(): boolean {
     return this.#rootTokenHash !== undefined;
+  }
+
+  /** Whether the node has never belonged to a cluster, and so has no rules but its root token. */
+  get isEmpty(): boolean {
+    return this.#cluster === undefined && !this.#hasSavedMap;
   }
 
   get mode(): AccessMode {
@@ -148,7 +159,7 @@ export class Authorizer {
    * @throws KvError `NOT_SERVING` or `OVERLOADED`, on which clients try another node
    */
   async confirm(how: "renew" | "catchUp"): Promise<void> {
-    if (this.#lease === undefined) throw starting();
+    if (this.#lease === undefined) throw this.#founding.refusal();
     if (this.#waiting >= MAX_WAITING) {
       const message = `${MAX_WAITING} calls are already waiting for the access rules; the request was not applied`;
       throw new KvError({ code: "OVERLOADED", message });

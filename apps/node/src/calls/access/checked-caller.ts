@@ -33,6 +33,12 @@ const UNKNOWN_TOKEN: Denial = {
     "the token is invalid, revoked or from another cluster: ask an administrator for a new one " +
     "(titan token create)",
 };
+const NEEDS_ROOT_TOKEN: Denial = {
+  code: "UNAUTHENTICATED",
+  message:
+    "this node is empty, so it accepts only the token in its --root-token-file: " +
+    "give that file with --token-file",
+};
 const NOT_A_NODE = "only nodes may make this call: it needs a node's certificate";
 const MAY_NOT_JOIN: Denial = {
   code: "PERMISSION_DENIED",
@@ -168,6 +174,9 @@ export class CheckedCaller implements Caller {
     denial: Denial | undefined,
   ): Promise<void> {
     const authorizer = this.#authorizer;
+    if (rule.worksEmpty === true && authorizer.isEmpty) {
+      return this.#conclude(method, NEEDS_ROOT_TOKEN);
+    }
     if (denial === undefined) await authorizer.confirm("renew");
     else if (denial !== NO_CREDENTIALS && !authorizer.isCrowded)
       await authorizer.confirm("catchUp");

@@ -16,6 +16,8 @@ export interface UserRule<Request> extends Audited {
   readonly allows: (rights: Rights, request: Request) => boolean;
   /** Whether a partitioned node may use the last rules that it knows, so that it can be diagnosed. */
   readonly worksCutOff?: boolean;
+  /** Whether an empty node denies an unknown token, instead of sending its caller to another node. */
+  readonly worksEmpty?: boolean;
   /**
    * Returns the request's keyspace. It is set for calls on keys, because a keyspace may allow them
    * under the node's saved rules when those cannot be confirmed.

@@ -25,6 +25,7 @@ import { ADMIN_CALL, type CallRules } from "./call-definition.js";
 import type { Calls, RequestContext, RequestOf, ServiceHandlers } from "./calls.js";
 import { fromClusterNode, toMapResponse, toProbeResponse } from "./cluster-codec.js";
 import { siteReader } from "./cluster-site.js";
+import { INIT_CALL, type InitDeps, initCluster } from "./init-cluster.js";
 
 const MAX_WAIT_MS = 60_000;
 
@@ -52,7 +53,7 @@ const CREATE_QUORUM: CallRules<RequestOf<"createQuorumKeyspace">> = {
 };
 const DROP = keyspaceAdmin<RequestOf<"dropKeyspace">>(({ name }) => name, "drop");
 
-export interface ClusterServiceDeps {
+export interface ClusterServiceDeps extends InitDeps {
   /** Without a request, it returns what any user may see. */
   readonly status: (
     request?: RequestOf<"getStatus">,
@@ -67,16 +68,10 @@ export interface ClusterServiceDeps {
 }
 
 export function createClusterService(
-  {
-    status,
-    hello,
-    cluster,
-    dialer,
-    ports,
-    stopping,
-  }: ClusterServiceDeps & { readonly ports: { readonly clock: Clock } },
+  deps: ClusterServiceDeps & { readonly ports: { readonly clock: Clock } },
   calls: Calls,
 ): ServiceHandlers<"alter"> & ServiceHandlers<"cluster"> & ServiceHandlers<"quorum"> {
+  const { status, hello, cluster, dialer, ports, stopping } = deps;
   const siteOf = siteReader(ports.clock);
   const change = async (command: MapCommand) => {
     await cluster().meta.change(command, ADMIN_CHANGE);
@@ -128,6 +123,7 @@ export function createClusterService(
       await transferLeader(cluster(), shard, nodeId);
       return {};
     }),
+    initCluster: calls.write(INIT_CALL, (request) => initCluster(deps, request)),
     hello: calls.read({ access: { callers: "nodes" }, onStandby: "allow" }, hello),
     join: calls.write(JOIN, async ({ joinToken, node, clusterId, featureLevel, replace }) => {
       const parts = cluster();

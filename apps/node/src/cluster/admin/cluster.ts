@@ -100,3 +100,9 @@ export function runningCluster(parts: ClusterParts, workers: Workers, logger: Lo
     close: () => (closing ??= close()),
   };
 }
+
+/** Whether this node's replicas are open, and they and the meta group know their leaders. */
+export function knowsLeaders({ replicas, meta }: ClusterParts): boolean {
+  if (!meta.isFounded || meta.leader === undefined || !replicas.isSettled) return false;
+  return replicas.replicas().every(({ leader, isForked }) => leader !== undefined || isForked);
+}

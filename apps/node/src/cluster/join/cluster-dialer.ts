@@ -34,6 +34,7 @@ import { hostOf, splitAddress } from "../../model/settings/host-port.js";
 import type { StaticPeer } from "../../model/settings/value-types.js";
 import { endOf } from "../../model/waiting.js";
 import { explainDial, type NodeTls } from "../../security/tls/node-tls.js";
+import type { Founding } from "./founding.js";
 
 /** A node was unreachable, or rejected the request. */
 export class DialFailure extends Error {
@@ -238,16 +239,16 @@ export function toClusterNode({ id, grpcAddr, raftAddr, zone, weight }: Self) {
 
 /**
  * Builds the response to Hello. The join token grants access to the cluster map, so a node reveals
- * its own only during bootstrap.
- * @param founders the initial members while this node is bootstrapping a cluster; otherwise empty
+ * its own only while it is ready to create a cluster.
  */
 export function answerHello(
   { nodeId, joinToken }: HelloRequest,
   self: Self,
-  founders: readonly StaticPeer[],
+  founding: Pick<Founding, "founders" | "isOffering" | "isRequested">,
   map: ClusterMap | undefined,
   isForked = false,
 ): HelloResponse {
+  const founders = founding.isOffering && founding.founders.length > 1 ? founding.founders : [];
   // A node that has left counts as known, so that it learns this from the map.
   const isKnown =
     joinToken !== "" &&
@@ -260,5 +261,6 @@ export function answerHello(
     map: map !== undefined && isKnown === true && !isForked ? encodeMap(map) : new Uint8Array(0),
     self: toClusterNode(self),
     featureLevel: FEATURE_LEVEL,
+    ...(founding.isRequested && { hasInit: true }),
   };
 }

@@ -14,6 +14,7 @@ function nodeAt(host: string): Self {
 }
 
 const SHAPE = { shards: 1, replicationFactor: 3, virtualNodes: 4 };
+const MEMBER = { founders: [], isOffering: false, isRequested: false };
 const MAP = genesisMap("c", SHAPE, ["old1", "old2", "old3"].map(nodeAt));
 
 /** Starts n1 on the first host of `listed`. The host `alias2` is another name for `old2`. */
@@ -24,7 +25,7 @@ async function start(listed: string, running: string, { marked = "", lookupMs = 
   const hello = async (address: string, request: never) => {
     await resolved;
     const host = address.replace("alias", "old").replace(/:.*/, "");
-    return running.includes(host) ? answerHello(request, nodeAt(host), [], MAP) : undefined;
+    return running.includes(host) ? answerHello(request, nodeAt(host), MEMBER, MAP) : undefined;
   };
   const dialer = {
     hello,

@@ -2,26 +2,16 @@
  * Makes a node a member of a cluster. After that, its data directory overrides the command line.
  */
 
-import { onTimeoutOrAbort, randomHex, unlessAborted } from "@titan/platform";
-import { TcpTransport } from "@titan/raft/transport";
+import { randomHex, unlessAborted } from "@titan/platform";
 import { type ClusterMap, NO_CLAIM, presentNodes } from "../../model/map/cluster-map.js";
 import { isBelowLowestLevel } from "../../model/map/feature-level.js";
 import type { Self } from "../../model/map/genesis.js";
 import { NodeError } from "../../model/node-error.js";
 import type { Settings } from "../../model/settings/settings.js";
-import type { NodeTls } from "../../security/tls/node-tls.js";
-import { autoJoin } from "./auto-join.js";
+import { firstMap } from "./first-map.js";
 import type { StoredClaim } from "./identity-claim.js";
-import {
-  bootstrapAlone,
-  bootstrapWithPeers,
-  joinCluster,
-  type MembershipDeps,
-  refused,
-  stopped,
-} from "./membership.js";
+import { type MembershipDeps, refused, stopped } from "./membership.js";
 import type { Membership, NodeDirectory, NodeIdentity } from "./node-identity.js";
-import { isLoopback, type ReservedPort } from "./reserved-port.js";
 import { confirmSoleHolder } from "./sole-holder.js";
 
 const TOKEN_DIGITS = 32;
@@ -91,7 +81,7 @@ async function establishMembership(
       if (map === undefined) throw hasLeft(identity.nodeId, member.clusterId);
       return { member, map, holding: { claim: undefined, isRestart: false } };
     }
-    if (await directory.has("second-cluster")) throw hasWithdrawn(directory.path);
+    if (await directory.has("second-cluster")) throw inSecondCluster(directory.path);
     const map = await directory.readMap();
     if (map !== undefined) {
       if (settings.autoJoin) await recordDeparture(directory, map, deps.self);
@@ -99,7 +89,6 @@ async function establishMembership(
       if (own?.state === "left") throw hasLeft(identity.nodeId, member.clusterId);
       directory.assertMemberOf(map, identity);
       if (!settings.autoJoin) reportUnknownPeers(map, settings, deps);
-      reportMissingSeeds(map, settings, deps);
       const seeds = [...settings.join, ...settings.peers.map(({ grpcAddr }) => grpcAddr)];
       const holding = await confirmSoleHolder(directory, map, seeds, deps, settings.peers);
       return { member, map, holding };
@@ -110,7 +99,9 @@ async function establishMembership(
         "remove it from the cluster (titan leave) and start it with an empty --data-dir and --join",
     );
   }
-  const map = await unlessAborted(firstMap(directory, settings, deps), deps.signal, stopped);
+  const hasLeftOne = settings.autoJoin && (await directory.has("join-only"));
+  const search = firstMap(settings, hasLeftOne, deps);
+  const map = await unlessAborted(search, deps.signal, stopped).finally(() => deps.founding.end());
   if (settings.autoJoin) await recordDeparture(directory, map, deps.self);
   const added = toMember(map, deps.self);
   // The map is written first, so that every member has one.
@@ -153,30 +144,6 @@ function reportUnknownPeers(
   else logger.warn(fields, message);
 }
 
-function reportMissingSeeds(
-  map: ClusterMap,
-  { peers, join }: Settings,
-  { logger }: MembershipDeps,
-): void {
-  if (presentNodes(map).length === 1 || join.length > 0 || peers.length > 1) return;
-  logger.warn(
-    {},
-    "this node's settings name no other member, so it would create a second cluster after losing its disk: " +
-      "set --join in place of --bootstrap or --peers",
-  );
-}
-
-async function firstMap(
-  directory: NodeDirectory,
-  settings: Settings,
-  deps: MembershipDeps,
-): Promise<ClusterMap> {
-  if (settings.autoJoin) return autoJoin(settings, await directory.has("join-only"), deps);
-  const { peers, join } = settings;
-  if (join.length > 0) return joinCluster(join, deps);
-  return peers.length > 1 ? bootstrapWithPeers(peers, deps) : bootstrapAlone(deps);
-}
-
 function toMember({ clusterId, nodes }: ClusterMap, { joinToken, id }: Self): Membership {
   const own = nodes.find((node) => node.joinToken === joinToken);
   if (own === undefined) {
@@ -193,64 +160,10 @@ function hasLeft(id: string, clusterId: string): NodeError {
   );
 }
 
-function hasWithdrawn(path: string): NodeError {
+function inSecondCluster(path: string): NodeError {
   return refused(
     `data directory ${path} belongs to a second cluster, which was created in the place of an existing one. To return ` +
       "to the first cluster, start with an empty --data-dir: with --auto-join that is all, otherwise remove the lost " +
-      "member there (titan leave) and use --join. To keep this data, stop the first cluster or give this node other " +
-      "addresses, and delete the file second-cluster in the directory",
+      "member there (titan leave) and use --join. To keep this data, delete the file second-cluster in the directory",
   );
-}
-
-/**
- * How long to listen for a former cluster. Peers dial a lost node every two seconds, and may take
- * three to notice that it is lost.
- */
-const LISTEN_MS = 5_000;
-const NO_CLUSTER = "none";
-
-type FormerClusterDeps = Pick<MembershipDeps, "clock" | "random" | "logger" | "signal"> & {
-  readonly tls?: NodeTls | undefined;
-};
-
-/**
- * Finds out whether this node was in a cluster before its disk was emptied: the other members
- * continue dialling its address, so it listens there for a while.
- * @returns the caller's IP address; undefined if nobody called, and at once on loopback
- */
-export async function callerFromFormerCluster(
-  port: ReservedPort,
-  { clock, random, logger, signal, tls }: FormerClusterDeps,
-): Promise<string | undefined> {
-  const listen = port.address;
-  if (isLoopback(listen)) return undefined;
-  logger.info({ listen }, "listening for an existing cluster before creating a new one");
-  let end: (caller?: string) => void = () => undefined;
-  const heard = new Promise<string | undefined>((resolve) => {
-    end = resolve;
-  });
-  const observer = {
-    onFault: (fault: string, { address = "an unknown address" }: { readonly address?: string }) => {
-      if (fault === "wrong-cluster") end(address);
-    },
-  };
-  const ports = { clock, random };
-  // The port stays bound for the transport that follows this one.
-  const listener = { ...port, release: async () => port.accept(undefined) };
-  const transport = new TcpTransport(
-    { nodeId: 1, cluster: NO_CLUSTER, listen, ports },
-    { observer, listener, security: tls?.raftSecurity() },
-  );
-  const cancel = onTimeoutOrAbort(clock, LISTEN_MS, signal, () => end());
-  try {
-    await transport.start({
-      onFrame: () => undefined,
-      onPeerState: () => undefined,
-      onStream: () => Promise.reject(new Error("this node is not a member of a cluster")),
-    });
-    return signal.aborted ? undefined : await heard;
-  } finally {
-    cancel();
-    await transport.close();
-  }
 }

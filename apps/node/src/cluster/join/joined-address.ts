@@ -9,13 +9,12 @@
 import { BlockList, isIP } from "node:net";
 import { waitFor } from "@titan/platform";
 import { withReachableAddress } from "../../model/settings/addresses.js";
-import { hostOf, splitAddress } from "../../model/settings/host-port.js";
+import { hostOf, isLoopback, splitAddress } from "../../model/settings/host-port.js";
 import type { PlacedSettings, Settings } from "../../model/settings/settings.js";
 import { endOf } from "../../model/waiting.js";
 import { type AddressRecord, readRecord, writeRecord } from "./address-record.js";
 import { createPause, type ListenDeps, routesFrom } from "./address-wait.js";
 import type { ClusterDialer } from "./cluster-dialer.js";
-import { isLoopback } from "./reserved-port.js";
 
 export interface JoinedDeps extends ListenDeps {
   /** Undefined until the node is a member. */

@@ -9,12 +9,11 @@
 
 import { NodeError } from "../../model/node-error.js";
 import { withReachableAddress } from "../../model/settings/addresses.js";
-import { hostOf } from "../../model/settings/host-port.js";
+import { hostOf, isLoopback } from "../../model/settings/host-port.js";
 import type { PlacedSettings, Settings } from "../../model/settings/settings.js";
 import { readRecord, writeRecord } from "./address-record.js";
 import { createPause, type ListenDeps, routesFrom } from "./address-wait.js";
 import { chooseJoinedAddress, type JoinedDeps } from "./joined-address.js";
-import { isLoopback } from "./reserved-port.js";
 
 const ADVICE = "to move the node, change its entry in --peers or set --grpc-addr";
 

@@ -12,7 +12,7 @@ import type { Self } from "../../model/map/genesis.js";
 import { decodeMap, encodeMap } from "../../model/map/map-schema.js";
 import { canFollow, type MapSource } from "../../model/map/map-source.js";
 import { sharedController } from "../../model/waiting.js";
-import { type ClusterDialer, DialFailure, joinRequest, toClusterNode } from "./cluster-dialer.js";
+import { type ClusterDialer, DialFailure, joinRequest } from "./cluster-dialer.js";
 import type { PeerAddresses } from "./peer-addresses.js";
 
 export interface PeerFinderDeps {
@@ -47,8 +47,6 @@ export class PeerFinder {
   /** Addresses where another cluster was found. */
   readonly #foreignAddresses = new Set<string>();
   readonly #stopping = sharedController();
-  /** The members for which a call of `contest` is in progress. */
-  readonly #contested = new Set<number>();
   #cancel: () => void = () => undefined;
 
   constructor(deps: PeerFinderDeps) {
@@ -90,22 +88,6 @@ export class PeerFinder {
     await this.#ask([...this.candidates, ...foreignAddresses]);
   }
 
-  /** Notifies a node of another cluster that it occupies the address of this cluster's member. */
-  contest(number: number): void {
-    const member = nodeOf(this.#deps.map.current, number);
-    if (member === undefined || this.#contested.has(number)) return;
-    this.#contested.add(number);
-    void this.#ask([member.grpcAddr]).then(() => this.#contested.delete(number));
-  }
-
-  /** The active member that should be at an address. A draining member no longer needs it. */
-  #expectedAt(address: string) {
-    const { map, hasLeader } = this.#deps;
-    const { clusterId, nodes } = map.current;
-    const member = nodes.find(({ grpcAddr, state }) => grpcAddr === address && state === "active");
-    return member && { clusterId, expected: toClusterNode(member), hasLeader: hasLeader() };
-  }
-
   #askIn(delayMs: number, addresses: readonly string[]): void {
     if (addresses.length === 0 || delayMs > LAST_POLL_MS || this.#stopping.signal.aborted) return;
     this.#cancel = this.#deps.clock.schedule(delayMs, () => {
@@ -121,7 +103,7 @@ export class PeerFinder {
     const asked = addresses.map(async (address) => {
       try {
         const { signal } = this.#stopping;
-        const request = { nodeId, joinToken, peersDigest: "", ...this.#expectedAt(address) };
+        const request = { nodeId, joinToken, peersDigest: "" };
         const answer = await dialer.hello(address, request, signal);
         if (answer.clusterId === "" || signal.aborted) return;
         silent.delete(address);

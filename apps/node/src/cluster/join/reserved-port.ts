@@ -17,10 +17,6 @@ export interface ReservedPort {
   release(): Promise<void>;
 }
 
-export function isLoopback(address: string): boolean {
-  return /^(127\.[\d.]+|localhost|\[::1\])$/.test(splitAddress(address).host);
-}
-
 /** @throws NodeError `NODE_ADDRESS` */
 export async function reservePort(address: string): Promise<ReservedPort> {
   const { host, port } = splitAddress(address);

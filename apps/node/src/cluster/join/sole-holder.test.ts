@@ -17,7 +17,8 @@ type Node = ReturnType<typeof nodeAt>;
 const SAVED = [nodeAt("n1", 1, 2), nodeAt("n2", 5, 6)];
 
 /** Every port accepts connections, and only `self` and `others` respond. */
-function start(self: Node, saved: Node[], others: Node[] = [], markers = new Set(["stopped"])) {
+function start(self: Node, saved: Node[], others: Node[] = []) {
+  const markers = new Set(["stopped"]);
   const directory = {
     has: async (marker: string) => markers.has(marker),
     mark: async (marker: string) => void markers.add(marker),
@@ -63,11 +64,3 @@ test.each([
     expect(await start(self, SAVED, others)).toMatchObject({ isRestart: true });
   },
 );
-
-test("a lone node remembers that it has left the address where it was created", async () => {
-  const markers = new Set<string>();
-  const [before, after] = [nodeAt("n1", 1, 2), nodeAt("n1", 3, 4)];
-  expect(await start(before, [before], [], markers)).toMatchObject({ hasMovedAlone: false });
-  expect(await start(after, [before], [], markers)).toMatchObject({ hasMovedAlone: true });
-  expect(await start(after, [after], [], markers)).toMatchObject({ hasMovedAlone: true });
-});

@@ -64,8 +64,6 @@ export async function openNetwork(
     ports: data.ports,
     monitor: setup.monitoring?.calls,
     restMs: restPolicy({ map, groups, isAwaiting: (peer) => calls.isAwaiting(peer) }),
-    onOtherCluster: (dialled) =>
-      dialled === undefined ? setup.onForeignCaller() : finder.contest(dialled),
   });
   const addresses = new PeerAddresses({ ...setup.self, number: self }, calls.transport, logger);
   addresses.take(map.current);

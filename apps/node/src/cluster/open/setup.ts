@@ -60,8 +60,6 @@ export interface ClusterSetup {
   readonly onLockWait: (wait: LockWait) => void;
   /** Called when the node has left the cluster permanently. */
   readonly onLeft: () => void;
-  /** Called when a node of another cluster dials this one. */
-  readonly onForeignCaller: () => void;
 }
 
 /** The components that exist before the Raft host starts. */

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { CLIENT, unrestrictedCalls } from "../../../test/support/calls.js";
 import { Admission } from "../../calls/rpc/admission.js";
 import { KvCalls } from "../../calls/rpc/kv-calls.js";
-import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import { invalidField, KvError, starting } from "../../model/kv/kv-error.js";
 import { MemoryBudget, Reservation, takeMemory } from "../../model/memory-budget.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { Router } from "../../routing/router.js";
@@ -35,7 +35,7 @@ function rig(
     positionOf: (shard: number) => shard + 1,
   } as unknown as Router;
   const current = () => (state.isOpen ? { kvCalls, router } : undefined);
-  const service = createPipelineService(current, unrestrictedCalls(admission), 1_000);
+  const service = createPipelineService(current, unrestrictedCalls(admission), 1_000, starting);
   const client = new AbortController();
   const requests: unknown[] = [];
   let isEnded = false;

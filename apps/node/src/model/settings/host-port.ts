@@ -13,6 +13,10 @@ export function hostOf(address: string): string {
   return splitAddress(address).host.replace(/^\[|\]$/g, "");
 }
 
+export function isLoopback(address: string): boolean {
+  return /^(127(\.\d+){1,3}|localhost|\[::1\])$/i.test(splitAddress(address).host);
+}
+
 export function isWildcard(address: string): boolean {
   return WILDCARD_HOSTS.has(splitAddress(address).host);
 }

@@ -203,26 +203,15 @@ describe("without a compatibility mode", () => {
     });
   });
 
-  test("SEED_NODES prevents startup only if the node would otherwise create a new cluster by default", () => {
+  test("SEED_NODES without its mode is reported, unless --join replaces it", () => {
     const seeds = { ...CONTAINER, SEED_NODES: "a:1" };
-    expect(() => load("", seeds)).toThrow(
-      /--compat distkv; Titan's equivalent is --join .*--bootstrap/,
-    );
-    for (const line of ["--bootstrap", "--data-dir /old"])
-      expect(load(line, seeds).warnings).toEqual([expect.stringContaining("SEED_NODES")]);
-    expect(load("--join a:1", seeds).warnings).toEqual([]);
+    expect(load("", seeds).warnings).toEqual([
+      expect.stringMatching(/SEED_NODES.*--compat distkv; Titan's equivalent is --join/),
+    ]);
+    expect(load("--join b:1", seeds).warnings).toEqual([]);
   });
 
-  test.each(['"a:1,b:1"', "a:1 b:1", "a:1;b:1", "a:1\r"])(
-    "SEED_NODES=%j is also recognized as a list of seeds",
-    (seeds) => {
-      expect(() => load("", { SEED_NODES: seeds })).toThrow("separate cluster");
-    },
-  );
-
-  test.each(["node1", "a,b", "10.0.0.1"])("SEED_NODES=%s, without a port, is reported", (seeds) => {
-    const { warnings } = load("", { SEED_NODES: seeds });
-    expect(warnings).toEqual([expect.stringMatching(/SEED_NODES.*HOST:PORT.*separate cluster/)]);
+  test.each(["node1", "a,b", "10.0.0.1"])("SEED_NODES=%s, without a port, is refused", (seeds) => {
     expect(() => load("--compat distkv", { SEED_NODES: seeds })).toThrow(/SEED_NODES.*port/is);
   });
 

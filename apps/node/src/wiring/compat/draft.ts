@@ -1,13 +1,12 @@
 /** The draft settings that a compatibility mode completes, and the addresses that it derives. */
 
-import { isWildcard, splitAddress } from "../../model/settings/host-port.js";
+import { isLoopback, isWildcard, splitAddress } from "../../model/settings/host-port.js";
 import type { SettingName } from "../../model/settings/settings.js";
 import { hostPort, splitList } from "../../model/settings/value-types.js";
 import { storedNodeId } from "../config/container-defaults.js";
 import type { Given, ReadFile } from "../config/sources.js";
 
 const PEER_PORT_OFFSET = 10_000;
-const LOOPBACK = /^(127\.[\d.]+|localhost|\[::1\])$/;
 
 export class Draft {
   readonly warnings: string[] = [];
@@ -74,8 +73,8 @@ export class Draft {
    */
   setPeers(entries: readonly (readonly string[])[]): void {
     const nodeId = this.text("nodeId") ?? "";
-    const hosts = entries.map(([, grpc = ""]) => splitAddress(grpc).host);
-    const host = hosts.every((one) => LOOPBACK.test(one)) ? hosts[0] : nodeId;
+    const addresses = entries.map(([, grpc = ""]) => grpc);
+    const host = addresses.every(isLoopback) ? splitAddress(addresses[0] ?? "").host : nodeId;
     const own = (advertised: SettingName, bound: SettingName): string => {
       const address = this.text(advertised) ?? this.text(bound) ?? "";
       return isWildcard(address) ? `${host}:${splitAddress(address).port}` : address;

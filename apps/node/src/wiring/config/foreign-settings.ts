@@ -1,12 +1,7 @@
 /** Selects a compatibility mode, and explains the flags and variables of modes that are not selected. */
 
 import { quote } from "../../model/settings/quote.js";
-import {
-  flagOf,
-  type SettingName,
-  type Settings,
-  variableOf,
-} from "../../model/settings/settings.js";
+import { flagOf, type SettingName, variableOf } from "../../model/settings/settings.js";
 import { COMPAT_VARIABLE, CONTAINER_VARIABLE, readVariable } from "./environment.js";
 import { ConfigError, type Environment, type Sources } from "./sources.js";
 
@@ -70,9 +65,7 @@ const VARIABLES: Readonly<
   R: ["kvstore", COUNT, { text: R }],
   W: ["kvstore", COUNT, { text: W }],
   ADDRESS: ["distkv", ADDRESSES, "grpcAddr"],
-  // This also matches stray quotes, other separators and missing ports, because overlooking the
-  // variable would create a separate cluster.
-  SEED_NODES: ["distkv", /:\d|[a-z]|\d\.\d/i, "join"],
+  SEED_NODES: ["distkv", ADDRESSES, "join"],
   REPLICAS: ["distkv", COUNT, "replicationFactor"],
   READ_QUORUM: ["distkv", COUNT, { text: R }],
   WRITE_QUORUM: ["distkv", COUNT, { text: W }],
@@ -113,14 +106,11 @@ export function foreignFlagAdvice(flag: string): string | undefined {
 /**
  * Variables that nothing has read are warnings, since they may be meant for another program.
  * @param read the variables of the selected mode
- * @param isNew whether the data directory holds no node yet
- * @throws ConfigError if the node would create a cluster although it was given seeds
  */
 export function foreignVariableWarnings(
   environment: Environment,
-  { settings, sources }: { readonly settings: Settings; readonly sources: Sources },
+  sources: Sources,
   read: readonly string[],
-  isNew: () => boolean,
 ): string[] {
   const isContainer = readVariable(environment, CONTAINER_VARIABLE) !== undefined;
   return Object.entries(VARIABLES).flatMap(([name, [modes, form, equivalent]]) => {
@@ -132,14 +122,8 @@ export function foreignVariableWarnings(
     // A flag or a Titan variable would override this variable anyway, so no warning is needed.
     if (kind === "flag" || kind === "variable") return [];
     const text = isSetting ? `${flagOf(equivalent)} (${variableOf(equivalent)})` : equivalent.text;
-    const message = `environment variable ${name} is read only with --compat ${modes}; Titan's equivalent is ${text}`;
-    const isAlone = settings.join.length + settings.peers.length === 0 && !settings.bootstrap;
-    if (name !== "SEED_NODES" || !isAlone || !isNew()) return [message];
-    // Hosts without a port are more likely meant for another program, so they do not stop the node.
-    if (!/:\d/.test(value))
-      return [`${message}, which takes HOST:PORT. This node creates a separate cluster`];
-    throw new ConfigError(
-      `${message}. Without either, this node would create a separate cluster; if that is intended, add --bootstrap`,
-    );
+    return [
+      `environment variable ${name} is read only with --compat ${modes}; Titan's equivalent is ${text}`,
+    ];
   });
 }

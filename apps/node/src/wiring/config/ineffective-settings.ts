@@ -19,7 +19,7 @@ type Rule = readonly [name: SettingName, applies: boolean, reason: string];
 
 /** A setting that has its default value is never reported. */
 export function ineffectiveSettings(settings: Settings): string[] {
-  const { sync, peers, join, mergeDeadBytes, dataFileBytes, maxConcurrentRequests } = settings;
+  const { sync, join, mergeDeadBytes, dataFileBytes, maxConcurrentRequests } = settings;
   const slowLevel = settings.logLevels?.slow ?? settings.logLevel;
   const withoutTls =
     settings.tlsEnabled === false ? "with --tls-enabled=false" : "without --tls-cert-file";
@@ -30,7 +30,6 @@ export function ineffectiveSettings(settings: Settings): string[] {
     ["apiOrigins", settings.apiAddr === undefined, "without --api-addr"],
     ["apiHttp2", settings.apiAddr === undefined, "without --api-addr"],
     ["maxKeyMemory", settings.index === "disk", "with --index disk; use --max-memory"],
-    ["bootstrap", peers.length > 1, "with --peers: the node waits for all listed nodes"],
     [
       "joinTokenFile",
       join.length === 0 && !settings.autoJoin,

@@ -11,7 +11,7 @@ import {
 } from "../../model/settings/settings.js";
 import { decodeValidText, readSettingsFile } from "../../model/settings/text-file.js";
 import { readConfigFile } from "./config-file.js";
-import { containerDefaults, readShortVariables, storedNodeId } from "./container-defaults.js";
+import { containerDefaults, readShortVariables } from "./container-defaults.js";
 import {
   CONFIG_VARIABLE,
   CONTAINER_VARIABLE,
@@ -112,11 +112,10 @@ export function loadConfig(input: ConfigInput): Command {
     for (const given of containerDefaults(host, sources, readFile)) sources.set(given.name, given);
   }
   const settings = validate(sources);
-  const isNew = (): boolean => storedNodeId(settings.dataDir, readFile) === undefined;
   const warnings = [
     ...unreadFileWarnings(path, pathInVariable),
     ...(file?.warnings ?? []),
-    ...foreignVariableWarnings(environment, { settings, sources }, mode?.variables ?? [], isNew),
+    ...foreignVariableWarnings(environment, sources, mode?.variables ?? []),
     ...overrides,
     ...modeWarnings,
     ...[...sources.values()].flatMap((given) => valueWarnings(given, path)),

@@ -68,10 +68,6 @@ test.each<[Input, string]>([
   [{ args: ["--join-token-file=/t"] }, "no effect without --join"],
   [{ args: ["--merge-dead-bytes=1GiB"] }, "exceeds --data-file-bytes"],
   [{ args: ["--max-client-requests=9000"] }, "exceeds --max-concurrent-requests"],
-  [
-    { args: ["--bootstrap", "--node-id=a", "--peers=a@h:1@h:2,b@h:3@h:4"] },
-    "no effect with --peers",
-  ],
   [{ args: ["--slow-call-threshold=1s", "--log-level=error"] }, "slow=warn"],
   [{ args: ["--advertise-grpc-addr=0.0.0.0:1"] }, "wildcard"],
   [{ args: ["--root-token-file=/t"], env: { TITAN_ROOT_TOKEN_FILE: "a".repeat(64) } }, "(hidden)"],
@@ -112,7 +108,7 @@ test.each<[string, Input]>([
   ["a whole number", { args: ["--max-client-rate=1.000"] }],
   ["write --tracing=true or --tracing=false", { args: ["--tracing", "false"] }],
   ["separate arguments", { args: ["--zone a"] }],
-  ["--join is set by TITAN_JOIN", { args: ["--bootstrap"], env: { TITAN_JOIN: "h:1" } }],
+  ["--join is set by TITAN_JOIN", { args: ["--peers", "a@h:2@h:3"], env: { TITAN_JOIN: "h:1" } }],
   ["and --http-addr both use h:2", { args: ["--grpc-addr=h:1", "--http-addr=0.0.0.0:2"] }],
 ])("an error names its cause: %s", (cause, input) => {
   expect(() => load(input)).toThrow(cause);

@@ -36,11 +36,11 @@ test("automatically chosen ports may change until their nodes are members, and e
   expect((await devDirectory("127.0.0.1:7420").plan(1)).abandonNewPorts()).toBe(false);
 });
 
-test("a cluster's only initial member stops bootstrapping once another node has joined", async () => {
+test("a cluster's only initial member gets --join once another node has joined", async () => {
   const { plan, admit } = devDirectory("127.0.0.1:7420");
   await plan(1);
-  expect((await plan(2)).nodes[0]?.settings).toMatchObject({ bootstrap: true, join: [] });
+  expect((await plan(2)).nodes[0]?.settings).toMatchObject({ peers: [], join: [] });
   admit("n2");
   const { settings } = (await plan(2)).nodes[0] ?? {};
-  expect(settings).toMatchObject({ bootstrap: false, join: ["127.0.0.1:7422"] });
+  expect(settings).toMatchObject({ join: ["127.0.0.1:7422"] });
 });

@@ -205,10 +205,10 @@ function nodesOf(record: DevRecord, { dataDir, forAll }: DevOptions): DevNode[] 
   const founders = record.nodes.slice(0, record.founders);
   const peers = founders.map((node) => `${node.id}@${node.grpcAddr}@${node.raftAddr}`).join(",");
   const seeds = founders.map(({ grpcAddr }) => grpcAddr).join(",");
-  // A sole founder with --bootstrap would create a second cluster after losing its directory.
+  // Without --join, a sole founder would create a second cluster after losing its directory.
   const joined = record.nodes.slice(1).filter(({ id }) => isMember(dataDir, id));
   const rejoin = ["--join", joined.map(({ grpcAddr }) => grpcAddr).join(",")];
-  const alone = joined.length > 0 ? rejoin : ["--bootstrap"];
+  const alone = joined.length > 0 ? rejoin : [];
   return record.nodes.map((node, at) => {
     const isAlone = founders.length === 1 && at === 0;
     const entry = at < founders.length ? ["--peers", peers] : ["--join", seeds];

@@ -4,7 +4,7 @@ import { checkOptions } from "@titan/platform";
 import type { Keyspace } from "@titan/proto";
 import type { Caller } from "../../call/caller.js";
 import { REPEATABLE_WRITE } from "../../call/retry-policies.js";
-import { checkOptional } from "../../model/options.js";
+import { CALL_OPTIONS, checkOptional } from "../../model/options.js";
 import { checkCount } from "../../model/quorum-options.js";
 import type { CallOptions } from "../../model/requests.js";
 
@@ -14,6 +14,12 @@ import type { CallOptions } from "../../model/requests.js";
  * node causes `CLIENT_NOT_FOUND` or `CLIENT_FAILED_PRECONDITION`.
  */
 export interface ClusterAdmin {
+  /**
+   * Asks an empty node to create a cluster with its `--peers`, as `titan init` does. The client must
+   * have that node as its only endpoint. The request counts for about a second, so repeat it until
+   * the result has a `clusterId`.
+   */
+  init(options?: InitOptions): Promise<InitStatus>;
   /**
    * Drains a node, a few replicas at a time, and removes it from the cluster. Its process then ends.
    * @returns how many replicas still have to move
@@ -36,6 +42,30 @@ export interface ClusterAdmin {
   dropKeyspace(name: string, options?: CallOptions): Promise<void>;
   /** Makes one of a shard's replicas its leader. The balancer may move the leadership again. */
   transferLeader(shard: number, nodeId: string, options?: CallOptions): Promise<void>;
+}
+
+export interface InitOptions extends CallOptions {
+  /** Only reports the node's state. @default false */
+  readonly dryRun?: boolean | undefined;
+}
+
+/** The state of a node that was asked for a new cluster. */
+export interface InitStatus {
+  /** Undefined as long as the node belongs to no cluster. */
+  readonly clusterId: string | undefined;
+  /** Whether it belongs to a cluster, and knows the leaders of its shards. */
+  readonly serving: boolean;
+  /**
+   * The initial members of the cluster that it would create, each as `ID@ADDRESS`. Empty if it can
+   * only join a cluster, or has one.
+   */
+  readonly founders: readonly string[];
+  /** The nodes that it is waiting for. `nodeId` is empty for an address of `--join`. */
+  readonly missing: readonly {
+    readonly nodeId: string;
+    readonly address: string;
+    readonly problem: string;
+  }[];
 }
 
 export interface LeaveOptions extends CallOptions {
@@ -96,6 +126,13 @@ export function createClusterAdmin(caller: Caller): ClusterAdmin {
     await caller.call("setBalancer", { paused }, options, REPEATABLE_WRITE);
   };
   return {
+    async init(options) {
+      checkOptions(options, { ...CALL_OPTIONS, dryRun: true }, "admin.init()");
+      const { dryRun = false } = options ?? {};
+      if (typeof dryRun !== "boolean") throw new TypeError("dryRun must be true or false");
+      const { answer } = await caller.call("initCluster", { dryRun }, options);
+      return { ...answer, clusterId: answer.clusterId || undefined };
+    },
     leave: (nodeId, options) => leave(nodeId, false, options),
     stay: async (nodeId, options) => void (await leave(nodeId, true, options)),
     pauseBalancer: (options) => setBalancer(true, options),

@@ -45,6 +45,7 @@ export type Methods = {
   readonly leave: codec.ClusterServiceDefinition["methods"]["leave"];
   readonly setBalancer: codec.ClusterServiceDefinition["methods"]["setBalancer"];
   readonly transferLeader: codec.ClusterServiceDefinition["methods"]["transferLeader"];
+  readonly initCluster: codec.ClusterServiceDefinition["methods"]["initCluster"];
   readonly hello: codec.ClusterServiceDefinition["methods"]["hello"];
   readonly join: codec.ClusterServiceDefinition["methods"]["join"];
   readonly alterKeyspace: codec.AlterServiceDefinition["methods"]["alterKeyspace"];
@@ -317,6 +318,16 @@ export const CALLS = {
   transferLeader: {
     service: "cluster",
     kind: "write",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  initCluster: {
+    service: "cluster",
+    kind: "repeatable",
     isUnary: true,
     isOnKeys: false,
     hasWriteId: false,

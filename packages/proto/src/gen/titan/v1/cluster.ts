@@ -794,16 +794,6 @@ export interface HelloRequest {
   joinToken: string;
   /** Names the list of peers that it will create a cluster with; empty without one. */
   peersDigest: string;
-  /** The calling node's cluster. Set together with `expected`. */
-  clusterId?:
-    | string
-    | undefined;
-  /** The member that the caller's cluster map has at the address that it called. */
-  expected?:
-    | ClusterNode
-    | undefined;
-  /** Whether the caller's cluster has a meta leader, and so a majority. */
-  hasLeader?: boolean | undefined;
 }
 
 /** Response to a HelloRequest. */
@@ -823,7 +813,42 @@ export interface HelloResponse {
     | ClusterNode
     | undefined;
   /** Highest feature level that its release knows. */
-  featureLevel?: number | undefined;
+  featureLevel?:
+    | number
+    | undefined;
+  /** Set while an InitCluster call to the responding node asks for a new cluster. */
+  hasInit?: boolean | undefined;
+}
+
+/** Asks for a new cluster. */
+export interface InitClusterRequest {
+  /** Only reports the node's state. */
+  dryRun: boolean;
+}
+
+/** The state of the node that was asked for a new cluster. */
+export interface InitClusterResponse {
+  /** The cluster that it belongs to; empty as long as it belongs to none. */
+  clusterId: string;
+  /** Whether it belongs to a cluster, and knows the leaders of the meta group and of its shards. */
+  serving: boolean;
+  /**
+   * The initial members of the cluster that it would create, each as ID@ADDRESS, in order. Empty if
+   * it can only join a cluster, or has one.
+   */
+  founders: string[];
+  /** The nodes that it is waiting for. */
+  missing: MissingNode[];
+}
+
+/** A node that keeps another from creating or joining a cluster. */
+export interface MissingNode {
+  /** Its id in `--peers`; empty for an address of `--join`. */
+  nodeId: string;
+  /** Its address for clients. */
+  address: string;
+  /** What is wrong, as an English sentence. */
+  problem: string;
 }
 
 /** A node that wants to belong to the cluster. */
@@ -961,6 +986,14 @@ export interface ClusterServiceImplementation<CallContextExt = {}> {
     request: TransferLeaderRequest,
     context: CallContext & CallContextExt,
   ): Promise<DeepPartial<TransferLeaderResponse>>;
+  /**
+   * Asks an empty node to create a cluster with the nodes of its `--peers`. The request counts only
+   * while the call lasts, which is a second at most, so repeat it until `cluster_id` is set.
+   */
+  initCluster(
+    request: InitClusterRequest,
+    context: CallContext & CallContextExt,
+  ): Promise<DeepPartial<InitClusterResponse>>;
   /** Between nodes: exchanges identities before either belongs to a cluster. */
   hello(request: HelloRequest, context: CallContext & CallContextExt): Promise<DeepPartial<HelloResponse>>;
   /** Between nodes: adds a node to the cluster, or updates its entry. */
@@ -1002,6 +1035,14 @@ export interface ClusterServiceClient<CallOptionsExt = {}> {
     request: DeepPartial<TransferLeaderRequest>,
     options?: CallOptions & CallOptionsExt,
   ): Promise<TransferLeaderResponse>;
+  /**
+   * Asks an empty node to create a cluster with the nodes of its `--peers`. The request counts only
+   * while the call lasts, which is a second at most, so repeat it until `cluster_id` is set.
+   */
+  initCluster(
+    request: DeepPartial<InitClusterRequest>,
+    options?: CallOptions & CallOptionsExt,
+  ): Promise<InitClusterResponse>;
   /** Between nodes: exchanges identities before either belongs to a cluster. */
   hello(request: DeepPartial<HelloRequest>, options?: CallOptions & CallOptionsExt): Promise<HelloResponse>;
   /** Between nodes: adds a node to the cluster, or updates its entry. */

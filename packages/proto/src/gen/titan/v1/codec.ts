@@ -3662,18 +3662,12 @@ function writeHelloRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.Hello
   if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
   if ($m.joinToken != null && !($m.joinToken === "")) $w.string(18, $m.joinToken);
   if ($m.peersDigest != null && !($m.peersDigest === "")) $w.string(26, $m.peersDigest);
-  if ($m.clusterId != null) { $w.string(34, $m.clusterId); }
-  if ($m.expected != null) { $w.open(42); writeClusterNode($w, $m.expected); $w.close(); }
-  if ($m.hasLeader != null) { $w.bool(48, $m.hasLeader); }
 }
 
 function readHelloRequest($r: WireReader, $end: number): cluster.HelloRequest {
   let nodeId: cluster.HelloRequest["nodeId"] = "";
   let joinToken: cluster.HelloRequest["joinToken"] = "";
   let peersDigest: cluster.HelloRequest["peersDigest"] = "";
-  let clusterId: cluster.HelloRequest["clusterId"] = undefined;
-  let expected: cluster.HelloRequest["expected"] = undefined;
-  let hasLeader: cluster.HelloRequest["hasLeader"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -3686,21 +3680,12 @@ function readHelloRequest($r: WireReader, $end: number): cluster.HelloRequest {
       case 26:
         peersDigest = $r.stringVerify();
         break;
-      case 34:
-        clusterId = $r.stringVerify();
-        break;
-      case 42:
-        expected = readClusterNode($r, $r.nestedEnd());
-        break;
-      case 48:
-        hasLeader = $r.bool();
-        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { nodeId, joinToken, peersDigest, clusterId, expected, hasLeader };
+  return { nodeId, joinToken, peersDigest };
 }
 
 function completeHelloRequest($m: cluster.DeepPartial<cluster.HelloRequest>): cluster.HelloRequest {
@@ -3708,9 +3693,6 @@ function completeHelloRequest($m: cluster.DeepPartial<cluster.HelloRequest>): cl
     nodeId: $m.nodeId ?? "",
     joinToken: $m.joinToken ?? "",
     peersDigest: $m.peersDigest ?? "",
-    clusterId: $m.clusterId ?? undefined,
-    expected: $m.expected == null ? undefined : completeClusterNode($m.expected),
-    hasLeader: $m.hasLeader ?? undefined,
   };
 }
 
@@ -3729,6 +3711,7 @@ function writeHelloResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.Hell
   if ($m.map != null && !($m.map.length === 0)) $w.bytes(42, $m.map);
   if ($m.self != null) { $w.open(50); writeClusterNode($w, $m.self); $w.close(); }
   if ($m.featureLevel != null) { $w.uint32(56, $m.featureLevel); }
+  if ($m.hasInit != null) { $w.bool(64, $m.hasInit); }
 }
 
 function readHelloResponse($r: WireReader, $end: number): cluster.HelloResponse {
@@ -3739,6 +3722,7 @@ function readHelloResponse($r: WireReader, $end: number): cluster.HelloResponse 
   let map: cluster.HelloResponse["map"] = EMPTY_BYTES;
   let self: cluster.HelloResponse["self"] = undefined;
   let featureLevel: cluster.HelloResponse["featureLevel"] = undefined;
+  let hasInit: cluster.HelloResponse["hasInit"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -3763,12 +3747,15 @@ function readHelloResponse($r: WireReader, $end: number): cluster.HelloResponse 
       case 56:
         featureLevel = $r.uint32();
         break;
+      case 64:
+        hasInit = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { nodeId, joinToken, peersDigest, clusterId, map, self, featureLevel };
+  return { nodeId, joinToken, peersDigest, clusterId, map, self, featureLevel, hasInit };
 }
 
 function completeHelloResponse($m: cluster.DeepPartial<cluster.HelloResponse>): cluster.HelloResponse {
@@ -3780,6 +3767,7 @@ function completeHelloResponse($m: cluster.DeepPartial<cluster.HelloResponse>): 
     map: $m.map ?? EMPTY_BYTES,
     self: $m.self == null ? undefined : completeClusterNode($m.self),
     featureLevel: $m.featureLevel ?? undefined,
+    hasInit: $m.hasInit ?? undefined,
   };
 }
 
@@ -3788,6 +3776,141 @@ export const HelloResponse = /* @__PURE__ */ messageType<cluster.HelloResponse, 
   completeHelloResponse,
   writeHelloResponse,
   readHelloResponse,
+);
+
+function writeInitClusterRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.InitClusterRequest>): void {
+  if ($m.dryRun != null && !($m.dryRun === false)) $w.bool(8, $m.dryRun);
+}
+
+function readInitClusterRequest($r: WireReader, $end: number): cluster.InitClusterRequest {
+  let dryRun: cluster.InitClusterRequest["dryRun"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        dryRun = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { dryRun };
+}
+
+function completeInitClusterRequest($m: cluster.DeepPartial<cluster.InitClusterRequest>): cluster.InitClusterRequest {
+  return {
+    dryRun: $m.dryRun ?? false,
+  };
+}
+
+export type InitClusterRequest = cluster.InitClusterRequest;
+export const InitClusterRequest = /* @__PURE__ */ messageType<cluster.InitClusterRequest, cluster.DeepPartial<cluster.InitClusterRequest>>(
+  completeInitClusterRequest,
+  writeInitClusterRequest,
+  readInitClusterRequest,
+);
+
+function writeInitClusterResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.InitClusterResponse>): void {
+  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(10, $m.clusterId);
+  if ($m.serving != null && !($m.serving === false)) $w.bool(16, $m.serving);
+  if ($m.founders != null) {
+    checkCount($m.founders, "founders");
+    for (const $element of $m.founders) { $w.string(26, $element); }
+  }
+  if ($m.missing != null) {
+    checkCount($m.missing, "missing");
+    for (const $element of $m.missing) { $w.open(34); writeMissingNode($w, $element); $w.close(); }
+  }
+}
+
+function readInitClusterResponse($r: WireReader, $end: number): cluster.InitClusterResponse {
+  let clusterId: cluster.InitClusterResponse["clusterId"] = "";
+  let serving: cluster.InitClusterResponse["serving"] = false;
+  let founders: cluster.InitClusterResponse["founders"] = [];
+  let missing: cluster.InitClusterResponse["missing"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        clusterId = $r.stringVerify();
+        break;
+      case 16:
+        serving = $r.bool();
+        break;
+      case 26:
+        append(founders, $r.stringVerify());
+        break;
+      case 34:
+        append(missing, readMissingNode($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { clusterId, serving, founders, missing };
+}
+
+function completeInitClusterResponse($m: cluster.DeepPartial<cluster.InitClusterResponse>): cluster.InitClusterResponse {
+  return {
+    clusterId: $m.clusterId ?? "",
+    serving: $m.serving ?? false,
+    founders: $m.founders?.slice() ?? [],
+    missing: $m.missing?.map(completeMissingNode) ?? [],
+  };
+}
+
+export type InitClusterResponse = cluster.InitClusterResponse;
+export const InitClusterResponse = /* @__PURE__ */ messageType<cluster.InitClusterResponse, cluster.DeepPartial<cluster.InitClusterResponse>>(
+  completeInitClusterResponse,
+  writeInitClusterResponse,
+  readInitClusterResponse,
+);
+
+function writeMissingNode($w: WireWriter, $m: cluster.DeepPartial<cluster.MissingNode>): void {
+  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
+  if ($m.address != null && !($m.address === "")) $w.string(18, $m.address);
+  if ($m.problem != null && !($m.problem === "")) $w.string(26, $m.problem);
+}
+
+function readMissingNode($r: WireReader, $end: number): cluster.MissingNode {
+  let nodeId: cluster.MissingNode["nodeId"] = "";
+  let address: cluster.MissingNode["address"] = "";
+  let problem: cluster.MissingNode["problem"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        nodeId = $r.stringVerify();
+        break;
+      case 18:
+        address = $r.stringVerify();
+        break;
+      case 26:
+        problem = $r.stringVerify();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { nodeId, address, problem };
+}
+
+function completeMissingNode($m: cluster.DeepPartial<cluster.MissingNode>): cluster.MissingNode {
+  return {
+    nodeId: $m.nodeId ?? "",
+    address: $m.address ?? "",
+    problem: $m.problem ?? "",
+  };
+}
+
+export type MissingNode = cluster.MissingNode;
+export const MissingNode = /* @__PURE__ */ messageType<cluster.MissingNode, cluster.DeepPartial<cluster.MissingNode>>(
+  completeMissingNode,
+  writeMissingNode,
+  readMissingNode,
 );
 
 function writeJoinRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.JoinRequest>): void {
@@ -12579,6 +12702,14 @@ export const ClusterServiceDefinition = {
       responseType: /* @__PURE__ */ onTheWire(TransferLeaderResponse),
       responseStream: false,
       options: {},
+    },
+    initCluster: {
+      name: "InitCluster",
+      requestType: /* @__PURE__ */ onTheWire(InitClusterRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(InitClusterResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
     },
     hello: {
       name: "Hello",

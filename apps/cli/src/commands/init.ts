@@ -1,0 +1,178 @@
+/** `init` asks empty nodes to create their cluster, and waits until it serves. */
+
+import type { InitStatus } from "@titan/client";
+import { CommandFailure, UsageError } from "../errors.js";
+import { EXIT } from "../exit-codes.js";
+import { isClientError, UNAVAILABLE_CODES } from "../failure.js";
+import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
+import type { ByteClient } from "../ports.js";
+import { DAY_MS } from "../quantities.js";
+import { sleep } from "../system/clock.js";
+
+const DEFAULT_WAIT_MS = 60_000;
+const POLL_MS = 100;
+/** An endpoint that is down delays each round by this long at most. */
+const MAX_CALL_MS = 3_000;
+
+const HELP = `
+Nodes on loopback need no init. Do not run it for nodes whose data is merely missing: mount that data.
+Exits with 4 if --wait runs out, and names the nodes that are missing.
+
+Examples:
+  titan init --endpoint 10.0.0.1:7420 --tls-ca-file certs/ca.crt --token-file root.token
+`;
+
+interface Node {
+  readonly endpoint: string;
+  readonly client: ByteClient;
+}
+
+/** A node's state. One that does not answer is its own missing node. */
+type Answer = InitStatus & { readonly node: Node };
+
+export function registerInit(program: CliCommand): void {
+  program
+    .define("init", "[options]", "create a cluster from empty nodes")
+    .description(
+      "Creates a cluster, and waits until it serves. All nodes of --peers must be running, with the " +
+        "same list and empty data directories. It needs their root token, if they have one. If an " +
+        "endpoint belongs to a cluster already, it changes nothing and succeeds.",
+    )
+    .durationOption("--wait <duration>", "how long to wait for the nodes (default: 1m)", DAY_MS)
+    .examples(HELP)
+    .run(init);
+}
+
+async function init(context: CommandContext, { wait }: { wait?: number }): Ending {
+  // Each endpoint gets a client of its own, because a shared one avoids nodes without a cluster.
+  const nodes = await Promise.all(
+    context.endpoints.map(async (endpoint) => ({
+      endpoint,
+      client: await context.connect(endpoint),
+    })),
+  );
+  try {
+    const { clusterId, created } = await awaitCluster(nodes, context, wait ?? DEFAULT_WAIT_MS);
+    const text = created
+      ? `Created cluster ${clusterId}.\n`
+      : `Cluster ${clusterId} exists already; nothing was changed.\n`;
+    await context.print.answer({ clusterId, created }, () => text);
+  } finally {
+    await Promise.allSettled(nodes.map(({ client }) => client.close()));
+  }
+}
+
+async function awaitCluster(
+  nodes: readonly Node[],
+  context: CommandContext,
+  waitMs: number,
+): Promise<{ readonly clusterId: string; readonly created: boolean }> {
+  const { clock } = context.ports;
+  const endMs = clock.monotonicMs() + waitMs;
+  /** The endpoint that was first seen with each list of initial members. */
+  const lists = new Map<string, string>();
+  let hasAsked = false;
+  let reported = "";
+  for (;;) {
+    const answers = await survey(nodes, context);
+    const clusterId = answers.find((answer) => answer.clusterId !== undefined)?.clusterId;
+    if (clusterId !== undefined && (!hasAsked || isServing(answers))) {
+      return { clusterId, created: hasAsked };
+    }
+    const missing = describeMissing(answers);
+    const founder = clusterId === undefined ? chooseFounder(answers, lists) : undefined;
+    const isLate = clock.monotonicMs() >= endMs;
+    // Even the shortest wait has time for one request.
+    if (isLate && (hasAsked || founder === undefined)) throw timedOut(clusterId, missing, hasAsked);
+    if (missing !== reported && missing !== "") {
+      await context.print.aside(`waiting for ${missing}`, { waitingFor: missing });
+    }
+    reported = missing;
+    if (founder !== undefined) {
+      hasAsked = true;
+      await ask(founder, context, false);
+    }
+    await sleep(clock, POLL_MS, context.call.signal);
+  }
+}
+
+/** Gets the state of every endpoint. A refusal counts only if no other endpoint has a cluster. */
+async function survey(nodes: readonly Node[], context: CommandContext): Promise<Answer[]> {
+  const results = await Promise.allSettled(nodes.map((node) => ask(node, context, true)));
+  const answers = results.flatMap((result) => (result.status === "fulfilled" ? result.value : []));
+  const refusal = results.find((result) => result.status === "rejected");
+  if (refusal === undefined || answers.some(({ clusterId }) => clusterId !== undefined)) {
+    return answers;
+  }
+  throw refusal.reason;
+}
+
+/** @throws ClientError that waiting would not cure */
+async function ask(node: Node, { call }: CommandContext, dryRun: boolean): Promise<Answer> {
+  const options = { ...call, timeoutMs: Math.min(call.timeoutMs, MAX_CALL_MS) };
+  const silent = (problem: string, clusterId?: string): Answer => {
+    const missing = [{ nodeId: "", address: node.endpoint, problem }];
+    return { node, clusterId, serving: false, founders: [], missing };
+  };
+  try {
+    return { ...(await node.client.admin.init({ ...options, dryRun })), node };
+  } catch (error) {
+    if (!isClientError(error)) throw error;
+    if (error.code === "CLIENT_UNIMPLEMENTED") {
+      const { cluster } = await node.client.status(undefined, options);
+      return silent("it runs an earlier release", cluster?.clusterId);
+    }
+    if (!UNAVAILABLE_CODES.has(error.code) || error.metadata["layer"] === "tls") throw error;
+    return silent(error.message);
+  }
+}
+
+/** Whether the new cluster serves, and no endpoint that answers is still on its way into it. */
+function isServing(answers: readonly Answer[]): boolean {
+  const involved = answers.filter(
+    ({ clusterId, founders }) => clusterId !== undefined || founders.length > 0,
+  );
+  return involved.every(({ serving }) => serving);
+}
+
+/** @throws UsageError if the endpoints would create different clusters */
+function chooseFounder(answers: readonly Answer[], lists: Map<string, string>): Node | undefined {
+  const willing = answers.filter(({ founders }) => founders.length > 0);
+  for (const { founders, node } of willing) {
+    const list = founders.join(",");
+    if (!lists.has(list)) lists.set(list, node.endpoint);
+  }
+  if (lists.size <= 1) return willing[0]?.node;
+  const plans = [...lists].map(([list, endpoint]) => `${endpoint} one of ${list}`);
+  throw new UsageError(
+    `the endpoints would create different clusters (${plans.join("; ")}): start all nodes with ` +
+      "the same --peers, or all but one with --join",
+  );
+}
+
+/** Names each missing node once, with the first problem that was reported for it. */
+function describeMissing(answers: readonly Answer[]): string {
+  const all = answers.flatMap(({ missing }) => missing);
+  const byAddress = Map.groupBy(all, ({ address }) => address.replace(/^\w+:\/\//, ""));
+  const lines = [...byAddress].map(([address, reports]) => {
+    const { nodeId = "", problem = "" } = reports.find((one) => one.nodeId) ?? reports[0] ?? {};
+    return `${nodeId === "" ? address : `${nodeId} at ${address}`} (${problem})`;
+  });
+  return lines.join("; ");
+}
+
+function timedOut(clusterId: string | undefined, missing: string, hasAsked: boolean): Error {
+  const state =
+    clusterId === undefined
+      ? "no cluster was created in time"
+      : `cluster ${clusterId} was created, but does not serve yet`;
+  return new CommandFailure(missing === "" ? state : `${state}; missing: ${missing}`, {
+    code: "CLIENT_TIMEOUT",
+    advice:
+      clusterId === undefined
+        ? "Start every node of --peers with the same list, and run titan init again on one of them; a node with --join only joins."
+        : "`titan doctor` shows why.",
+    outcome: hasAsked ? "unknown" : "not-applied",
+    exitCode: EXIT.unavailable,
+  });
+}
