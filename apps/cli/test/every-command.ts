@@ -42,6 +42,7 @@ const LINES = {
   lock: ["lock lock$ -- $"],
   queue: ["queue dead q", "!queue stats $", "!queue retry q $"],
   status: ["status --hot-keys"],
+  init: ["init"],
   doctor: ["!doctor"],
   "log-level": ["!log-level --node $", "!log-level debug --component $"],
   bench: ["bench --prefix bench$ --duration 10ms --keys 1 --callers 1"],
