@@ -323,3 +323,12 @@ test.each([
 ])("%j is formatted as %j", (names, said) => {
   expect(listed(names)).toBe(said);
 });
+
+test.each([[N3_AWAY], [{ ...N3_AWAY, n2: { reachable: false } }]])(
+  "nobody is advised to restart a node that is up and still opens its replicas",
+  (replicas) => {
+    const starting = { ...withReplicas(replicas), nodes: THREE.nodes };
+    const { advice } = diagnose(all(starting)).findings.find(({ check }) => check === "replicas")!;
+    expect(advice).toMatch(/^The replicas on .*n3 are not open yet/);
+  },
+);

@@ -147,6 +147,7 @@ test("a key can be created with the form or with the CLI command that the form s
   await tab.field("Value").fill(value);
   await runInShell(await tab.text("CLI equivalent", tab.dialog));
   expect(await client.keyspace("sessions").get(key)).toBe(value);
+  await tab.field("Value").fill("another");
   await tab.button("Save").click();
   await tab.sees("The key already exists");
   // Playwright declines the question whether to discard the changes.

@@ -12,8 +12,17 @@ import { ShardsPage } from "./pages/cluster/shards.js";
 import { SlowCallsPage } from "./pages/cluster/slow-calls.js";
 import { KeysPage } from "./pages/keys/keys.js";
 import { elapsedSince, pagePath, THEMES, theme } from "./state/browser.js";
+import { keepFocusWithin } from "./state/focus.js";
 import { token } from "./state/http.js";
-import { isDisconnected, overview, startLive } from "./state/live.js";
+import {
+  isDisconnected,
+  isLive,
+  isOverviewStale,
+  overview,
+  refusal,
+  startLive,
+} from "./state/live.js";
+import { isPageBehind } from "./state/query.js";
 import { isAdmin, signOut } from "./state/session.js";
 import { Overlays } from "./ui/dialog.js";
 import { Segmented } from "./ui/fields.js";
@@ -48,14 +57,13 @@ const PAGES: readonly Page[] = [
   { path: "roles", title: "Roles", icon: "shield", View: RolesPage, needsAdmin: true },
 ];
 
-const STALE_AFTER_MS = 10_000;
-
 export function Shell({ session }: { session: Session }): VNode {
   const path = pagePath.value;
   const page = PAGES.find((one) => one.path === path);
   const main = useRef<HTMLElement>(null);
   const shownPath = useRef(path);
   useEffect(startLive, []);
+  useEffect(() => keepFocusWithin(main.current as HTMLElement), []);
   useLayoutEffect(() => {
     document.title = `${page?.title ?? "Page not found"} · ${session.nodeId} · Titan`;
     if (shownPath.current !== path) main.current?.focus({ preventScroll: true });
@@ -159,14 +167,19 @@ function Sidebar({ session }: { session: Session }): VNode {
 function Connection(): VNode {
   if (isDisconnected.value) return <Badge tone="problem">Offline</Badge>;
   if (overview.value === undefined) return <Badge>Connecting</Badge>;
-  const isStale = !overview.value.hasMajority || elapsedSince(overview.value.atMs) > STALE_AFTER_MS;
-  return isStale ? <Badge tone="warning">Stale</Badge> : <Badge tone="ok">Live</Badge>;
+  if (!overview.value.hasMajority || isOverviewStale()) return <Badge tone="warning">Stale</Badge>;
+  if (isPageBehind()) return <Badge tone="warning">Behind</Badge>;
+  if (pagePath.value === "keys" && !isLive.value) return <Badge>Not live</Badge>;
+  return <Badge tone="ok">Live</Badge>;
 }
 
 function Staleness({ nodeId }: { nodeId: string }): VNode | null {
   const { atMs, hasMajority, majorityLostMs } = overview.value ?? {};
   const ageMs = atMs === undefined ? 0 : elapsedSince(atMs);
   const age = atMs !== undefined && `The cluster status is ${formatDuration(ageMs)} old.`;
+  if (isDisconnected.value && refusal.value) {
+    return <Failure error={refusal.value}>{age} The console reconnects automatically.</Failure>;
+  }
   if (isDisconnected.value) {
     return (
       <Notice tone="problem" title={`${nodeId} does not respond.`}>
@@ -183,7 +196,7 @@ function Staleness({ nodeId }: { nodeId: string }): VNode | null {
       </Notice>
     );
   }
-  return ageMs > STALE_AFTER_MS ? (
+  return isOverviewStale() ? (
     <Notice tone="warning" title={`Waiting for ${nodeId}.`}>
       {age}
     </Notice>

@@ -54,7 +54,9 @@ test("quantities are never rounded or guessed", async () => {
       (amount, kind) => parseQuantity(exactQuantity(amount, kind), kind, "It") === amount,
     ),
   );
-  for (const text of ["90", "-1s", "1,5h", "0s", "1M", "1constructor"]) {
+  expect(parseQuantity("1h30m", DURATION, "It")).toBe(5_400_000);
+  expect(parseQuantity("1d 2h", DURATION, "It")).toBe(93_600_000);
+  for (const text of ["90", "1h30", "-1s", "1,5h", "0s", "1M", "1constructor"]) {
     expect(() => parseQuantity(text, DURATION, "The TTL")).toThrow("The TTL must be");
   }
 });

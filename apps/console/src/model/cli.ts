@@ -112,6 +112,7 @@ function changeRole({ name, grant, revoke }: RequestOf<"changeRole">): Command[]
 
 export type ActionName =
   | ("put" | "delete" | "deletePrefix" | "createKeyspace" | "dropKeyspace" | "setQuota")
+  | "alterKeyspace"
   | ("setBalancer" | "transferLeader" | "changeUser" | "deleteUser" | "changeRole" | "deleteRole")
   | ("createToken" | "revokeToken");
 
@@ -132,6 +133,13 @@ export const COMMANDS: { readonly [Name in ActionName]: (request: RequestOf<Name
         w: exactQuantity(quorum?.w ?? 0, COUNT),
         sloppy: quorum?.sloppy,
         "saved-rules": quorum?.savedRules,
+      }),
+    alterKeyspace: ({ name, defaultTtlMs, r, w, force }) =>
+      command("keyspace alter", [name], {
+        "default-ttl": limit(defaultTtlMs, DURATION),
+        r: r === 0 ? "majority" : r?.toString(),
+        w: w === 0 ? "majority" : w?.toString(),
+        force,
       }),
     dropKeyspace: ({ name }) => command("keyspace drop", [name]),
     setQuota: ({ keyspace, maxBytes, maxKeys, maxRate }) =>

@@ -25,6 +25,16 @@ export function mergePage(
   return { rows: [...before, ...fresh, ...after], next: after.length > 0 ? next : end };
 }
 
+/** Completes a listing of names with the sizes that an earlier one has. */
+export function withKnownSizes(names: Listing, earlier: Listing | undefined): Listing {
+  const known = new Map(earlier?.rows.map((row) => [row.path, row]));
+  const rows = names.rows.map((row) => {
+    const before = known.get(row.path);
+    return row.kind === "key" && before?.kind === "key" ? { ...row, size: before.size } : row;
+  });
+  return { ...names, rows };
+}
+
 /** The path up to and including its last delimiter, or its last `#` after a name. */
 export function folderOf(path: Bytes, delimiter: Bytes): Bytes {
   if (delimiter === "") return "";

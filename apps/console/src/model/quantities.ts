@@ -8,7 +8,7 @@ export interface Quantity {
 
 export const DURATION: Quantity = {
   units: { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1 },
-  example: "a duration such as 30s, 5m, 2h or 7d",
+  example: "a duration such as 30s, 5m, 1h30m or 7d",
 };
 export const SIZE: Quantity = {
   units: { TiB: 2 ** 40, GiB: 2 ** 30, MiB: 2 ** 20, KiB: 2 ** 10, "": 1 },
@@ -19,11 +19,17 @@ export const COUNT: Quantity = { units: { "": 1 }, example: "a whole number abov
 /** An empty field is 0, which the API reads as "none". */
 export function parseQuantity(text: string, { units, example }: Quantity, label: string): number {
   if (text.trim() === "") return 0;
-  const [, digits, unit = ""] = /^(\d+(?:\.\d+)?) ?([a-z]*)$/i.exec(text.trim()) ?? [];
-  const exact = Number(digits) * (units[unit] ?? Number.NaN);
-  const amount = unit === "" ? exact : Math.round(exact);
+  // A duration may have several parts, as in 1h30m.
+  const parts = units === DURATION.units ? text.trim().split(/(?<=[a-z]) ?(?=\d)/) : [text.trim()];
+  const amount = parts.reduce((sum, part) => sum + amountOf(part, units), 0);
   if (Number.isSafeInteger(amount) && amount > 0) return amount;
   throw new RangeError(`${label} must be ${example}.`);
+}
+
+function amountOf(text: string, units: Quantity["units"]): number {
+  const [, digits, unit = ""] = /^(\d+(?:\.\d+)?) ?([a-z]*)$/i.exec(text) ?? [];
+  const exact = Number(digits) * (units[unit] ?? Number.NaN);
+  return unit === "" ? exact : Math.round(exact);
 }
 
 /** The inverse of {@link parseQuantity}. It never rounds. */

@@ -5,11 +5,12 @@ import { rejection, token } from "../state/http.js";
 import { overview } from "../state/live.js";
 import { loadSession } from "../state/session.js";
 import { required, TextField } from "../ui/fields.js";
-import { Failure } from "../ui/status.js";
+import { Failure, Loading } from "../ui/status.js";
 
 export function SignIn(): VNode {
   const secret = useSignal("");
   const failure = useSignal<Error | undefined>(token.peek() === "" ? undefined : rejection.peek());
+  const isBusy = useSignal(false);
   useLayoutEffect(() => {
     token.value = "";
     overview.value = undefined;
@@ -18,6 +19,9 @@ export function SignIn(): VNode {
   }, []);
   const submit = async (event: Event): Promise<void> => {
     event.preventDefault();
+    if (isBusy.value) return;
+    isBusy.value = true;
+    failure.value = undefined;
     try {
       const text = required(secret.value.trim(), "a token");
       if (/[^!-~]/.test(text)) throw new RangeError("A token has no spaces or special characters.");
@@ -27,6 +31,8 @@ export function SignIn(): VNode {
     } catch (error) {
       token.value = "";
       failure.value = error as Error;
+    } finally {
+      isBusy.value = false;
     }
   };
   return (
@@ -44,7 +50,8 @@ export function SignIn(): VNode {
           hint="It is kept in this browser tab only."
         />
         {failure.value && <Failure error={failure.value} />}
-        <button type="submit" class="primary">
+        {isBusy.value && <Loading />}
+        <button type="submit" class="primary" aria-disabled={isBusy.value}>
           Sign in
         </button>
         <small>

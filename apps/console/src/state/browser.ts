@@ -61,6 +61,11 @@ effect(() => {
  * The current route. It is in the URL's fragment, so that proxies never see or log the keys in it.
  */
 const hash = signal(location.hash);
-addEventListener("hashchange", () => (hash.value = location.hash));
+/** Asked before the route changes. If it returns false, the route stays. */
+export const navigation = { mayLeave: (): boolean => true };
+addEventListener("hashchange", ({ oldURL }) => {
+  if (navigation.mayLeave()) hash.value = location.hash;
+  else history.pushState(null, "", oldURL);
+});
 export const pagePath = computed(() => /^#\/([^?]*)/.exec(hash.value)?.[1] ?? "");
 export const pageQuery = computed(() => new URLSearchParams(hash.value.replace(/^[^?]*/, "")));

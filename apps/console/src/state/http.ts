@@ -4,6 +4,8 @@ import type { ApiError, ConsoleApi, RequestOf, ResponseOf } from "../model/api.j
 import { stored } from "./browser.js";
 
 const CALL_TIMEOUT_MS = 60_000;
+const UNAVAILABLE = 503;
+const TRANSIENT_STATUSES = [429, UNAVAILABLE, 504];
 
 export const token = stored("sessionStorage", "token", "");
 /** Set when the node refuses the credentials. */
@@ -12,11 +14,14 @@ export const rejection = signal<CallError | undefined>(undefined);
 export class CallError extends Error {
   readonly code: string;
   readonly outcome: string | undefined;
+  /** Whether the same request may succeed later. */
+  readonly isTransient: boolean;
 
-  constructor({ code, message, outcome }: ApiError) {
+  constructor({ code, message, outcome }: ApiError, status = UNAVAILABLE) {
     super(message);
     this.code = code;
     this.outcome = outcome;
+    this.isTransient = TRANSIENT_STATUSES.includes(status);
   }
 }
 
@@ -39,7 +44,7 @@ export async function post(name: string, request: object, signal: AbortSignal): 
   const body = (await response.json().catch(() => null)) as { error?: ApiError } | null;
   if (!body?.error?.code)
     throw unreachable(`The request failed with HTTP status ${response.status}`);
-  const error = new CallError(body.error);
+  const error = new CallError(body.error, response.status);
   if (error.code === "UNAUTHENTICATED" && secret === token.peek()) rejection.value = error;
   throw error;
 }

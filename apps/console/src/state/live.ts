@@ -4,20 +4,26 @@
  */
 import { batch, computed, effect, type Signal, signal } from "@preact/signals";
 import type { KeyChange, LiveEvent, LiveRequest, Overview } from "../model/api.js";
-import { delay, isVisible } from "./browser.js";
-import { post } from "./http.js";
+import { delay, elapsedSince, isVisible } from "./browser.js";
+import { CallError, post } from "./http.js";
 
 const MAX_CHANGES = 50;
 const MAX_SILENCE_MS = 15_000;
 const MAX_BACKOFF_MS = 5000;
+/** The node sends an overview every 2 s, and every 4 s while it waits for another node. */
+const STALE_AFTER_MS = 5000;
 
 /** The latest cluster overview. `atMs` is when the node collected it, by the browser's clock. */
 export const overview = signal<(Overview & { readonly atMs: number }) | undefined>(undefined);
 export const isDisconnected = signal(false);
+/** The node's own reason, if it is disconnected because it refuses the stream. */
+export const refusal = signal<CallError | undefined>(undefined);
 export const lacksMajority = computed(() => overview.value?.hasMajority === false);
 /** Log entries per second, by shard. */
 export const shardRates = signal<ReadonlyMap<number, number>>(new Map());
 
+/** Whether the key browser follows other clients' writes. */
+export const isLive = signal(true);
 export const watched: Signal<LiveRequest["watch"]> = signal(undefined);
 export const isWatching = signal(false);
 /** The most recent changes of the watched keys, newest first. */
@@ -25,6 +31,12 @@ export const changes = signal<readonly (KeyChange & { readonly atMs: number })[]
 export const changeCount = signal(0);
 /** Grows whenever keys may have changed without an entry in `changes`. */
 export const gapCount = signal(0);
+
+/** Whether `overview` may no longer describe the cluster. */
+export function isOverviewStale(): boolean {
+  const atMs = overview.value?.atMs;
+  return isDisconnected.value || (atMs !== undefined && elapsedSince(atMs) > STALE_AFTER_MS);
+}
 
 /** Returns the function that closes the stream. */
 export function startLive(): () => void {
@@ -44,6 +56,7 @@ async function keepOpen(request: LiveRequest, signal: AbortSignal): Promise<void
     const giveUp = (): void => attempt.abort();
     let timer = setTimeout(giveUp, MAX_SILENCE_MS);
     let hasFailed = true;
+    let reason: CallError | undefined;
     let overviewsUntilRetry = Number.POSITIVE_INFINITY;
     try {
       for await (const event of readEvents(request, AbortSignal.any([signal, attempt.signal]))) {
@@ -55,13 +68,15 @@ async function keepOpen(request: LiveRequest, signal: AbortSignal): Promise<void
         if (event.type === "watch-error") overviewsUntilRetry = 3;
         else if (--overviewsUntilRetry === 0) break;
       }
-    } catch {
+    } catch (error) {
       // The next attempt tells whether the node is down or the credentials have expired.
+      if (error instanceof CallError && error.code !== "UNREACHABLE") reason = error;
     }
     clearTimeout(timer);
     giveUp();
     if (signal.aborted) return;
     isWatching.value = false;
+    refusal.value = reason;
     isDisconnected.value = hasFailed;
     backoffMs = hasFailed ? Math.min(MAX_BACKOFF_MS, 500 + 2 * backoffMs) : 250;
     await delay(backoffMs, signal);

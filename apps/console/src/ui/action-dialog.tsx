@@ -6,7 +6,14 @@ import type { RequestOf } from "../model/api.js";
 import { type ActionName, COMMANDS, type Command } from "../model/cli.js";
 import { CallError, call } from "../state/http.js";
 import { actionCount } from "../state/query.js";
-import { closeDialog, Dialog, DialogButton, type DialogProps, notify } from "./dialog.js";
+import {
+  closeDialog,
+  Dialog,
+  DialogButton,
+  type DialogProps,
+  dismissDialog,
+  notify,
+} from "./dialog.js";
 import { TextField } from "./fields.js";
 import { CliSnippet } from "./snippet.js";
 import { Failure } from "./status.js";
@@ -111,7 +118,7 @@ export function ActionDialog({
         </div>
         {failure.value && <Failure error={failure.value}>{outcomeOf(failure.value)}</Failure>}
         <footer>
-          <button type="button" onClick={closeDialog}>
+          <button type="button" onClick={dismissDialog}>
             {isBusy.value ? "Close" : "Cancel"}
           </button>
           <button

@@ -2,6 +2,7 @@
 import { signal } from "@preact/signals";
 import type { ComponentChildren, VNode } from "preact";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
+import { navigation } from "../state/browser.js";
 import { Icon } from "./icon.js";
 
 const TOAST_MS = { ok: 5000, warning: 20_000, problem: 20_000 };
@@ -9,6 +10,7 @@ const TOAST_MS = { ok: 5000, warning: 20_000, problem: 20_000 };
 const dialog = signal<VNode | undefined>(undefined);
 const toast = signal<VNode | undefined>(undefined);
 let toastTimer: number | undefined;
+let hasDraft = false;
 
 export function openDialog(content: VNode): void {
   dialog.value = content;
@@ -17,6 +19,17 @@ export function openDialog(content: VNode): void {
 export function closeDialog(): void {
   dialog.value = undefined;
 }
+
+/**
+ * Closes the dialog at the user's wish: by Cancel, Escape or navigation.
+ * @returns false if the user keeps it open for its draft
+ */
+export function dismissDialog(): boolean {
+  if (dialog.peek() !== undefined && hasDraft && !confirm("Discard your changes?")) return false;
+  closeDialog();
+  return true;
+}
+navigation.mayLeave = dismissDialog;
 
 export function notify(message: string, tone: keyof typeof TOAST_MS = "ok"): void {
   toast.value = (
@@ -65,7 +78,7 @@ export function CreateButton({ label, opens }: { label: string; opens: VNode }):
 export interface DialogProps {
   title: string;
   isWide?: boolean;
-  /** Whether Escape and leaving the page need a confirmation. */
+  /** Whether dismissing the dialog or leaving the page needs a confirmation. */
   isDirty?: boolean;
   children: ComponentChildren;
 }
@@ -75,27 +88,24 @@ export function Dialog({ title, isWide, isDirty, children }: DialogProps): VNode
   useLayoutEffect(() => {
     const { current } = element;
     current?.showModal();
-    current
-      ?.querySelector<HTMLElement>("input[type=text], textarea, select, footer button")
-      ?.focus();
+    const first = (selector: string) => current?.querySelector<HTMLElement>(selector);
+    (first("[autofocus]") ?? first("input[type=text], textarea, select, footer button"))?.focus();
     // Closing returns the focus to the button that opened the dialog.
     return () => current?.close();
   }, []);
   useLayoutEffect(() => {
     const warn = (event: Event): void => event.preventDefault();
-    if (isDirty) addEventListener("beforeunload", warn);
+    hasDraft = isDirty === true;
+    if (hasDraft) addEventListener("beforeunload", warn);
     return () => removeEventListener("beforeunload", warn);
   }, [isDirty]);
   const onKeyDown = (event: KeyboardEvent): void => {
     if (event.isComposing || event.repeat) return;
-    if (event.key === "Escape" && isDirty && !confirm("Discard your changes?"))
-      event.preventDefault();
+    if (event.key === "Escape" && isDirty && !dismissDialog()) event.preventDefault();
     if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) {
       event.preventDefault();
       // After a conflict, a second press must not confirm the overwrite.
-      element.current
-        ?.querySelector<HTMLFormElement>("form:not(:has(.destructive))")
-        ?.requestSubmit();
+      element.current?.querySelector<HTMLFormElement>("form:not(:has(.conflict))")?.requestSubmit();
     }
   };
   return (

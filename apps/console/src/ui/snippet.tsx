@@ -5,7 +5,14 @@ import { type Command, toShell } from "../model/cli.js";
 import { session } from "../state/session.js";
 import { Icon } from "./icon.js";
 
-export function Snippet({ label, text }: { label: string; text: string }): VNode {
+interface SnippetProps {
+  label: string;
+  text: string;
+  /** Whether the Copy button takes the focus when its dialog opens. */
+  autofocus?: boolean;
+}
+
+export function Snippet({ label, text, autofocus }: SnippetProps): VNode {
   const content = useRef<HTMLPreElement>(null);
   const [copied, setCopied] = useState<string>();
   const copy = async (): Promise<void> => {
@@ -25,6 +32,7 @@ export function Snippet({ label, text }: { label: string; text: string }): VNode
         <button
           type="button"
           class="quiet"
+          autofocus={autofocus}
           onClick={() => void copy()}
           onBlur={() => setCopied(undefined)}
         >

@@ -1,8 +1,13 @@
 /** Badges, notices, and the empty, loading and failed states. */
 import type { ComponentChildren, VNode } from "preact";
+import { useState } from "preact/hooks";
+import { formatDuration } from "../model/quantities.js";
+import { elapsedSince } from "../state/browser.js";
 import { CallError } from "../state/http.js";
 import type { Query } from "../state/query.js";
 import { Icon, type IconName } from "./icon.js";
+
+const PATIENCE_MS = 3000;
 
 export type Tone = "ok" | "info" | "warning" | "problem";
 
@@ -68,6 +73,15 @@ export function Empty({
 }
 
 export function Loading(): VNode {
+  const [sinceMs] = useState(Date.now);
+  const waitedMs = elapsedSince(sinceMs);
+  if (waitedMs > PATIENCE_MS) {
+    return (
+      <Notice tone="warning" title="Waiting for the node.">
+        It has not answered for {formatDuration(waitedMs)}.
+      </Notice>
+    );
+  }
   return (
     <div class="loading" role="status" aria-label="Loading">
       <span />
@@ -84,6 +98,15 @@ export function AdminOnly(): VNode {
         This page requires the admin permission on all keyspaces.
       </Empty>
     </div>
+  );
+}
+
+function Lag<Data>({ query }: { query: Query<Data> }): VNode | null {
+  if (!query.isBehind) return null;
+  return (
+    <Notice tone="info" title="This view is catching up.">
+      It was read {formatDuration(elapsedSince(query.readAtMs.value))} ago.
+    </Notice>
   );
 }
 
@@ -106,6 +129,7 @@ export function Loaded<Data>({
           </button>
         </Failure>
       )}
+      {data !== undefined && !error && <Lag query={query} />}
       {data === undefined ? !error && <Loading /> : children(data)}
     </>
   );

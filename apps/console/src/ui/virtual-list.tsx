@@ -23,16 +23,18 @@ let hadFocus = false;
 
 interface ListProps<Row> {
   rows: readonly Row[];
+  /** The key of a row to scroll to. */
+  selectedId: string;
   onRange: (first: number, last: number) => void;
   children: (row: Row, tabIndex: number) => VNode;
 }
 
 export function VirtualList<Row extends { key: string }>(props: ListProps<Row>): VNode {
-  const { rows, onRange, children } = props;
+  const { rows, selectedId, onRange, children } = props;
   const scroller = useRef<HTMLDivElement>(null);
   // Opening a folder replaces the list that had the focus.
-  const needsFocus = useRef(hadFocus && document.activeElement === document.body);
-  const [activeId, setActiveId] = useState<string>();
+  const needsFocus = useRef(hadFocus && document.activeElement?.matches("body, main") === true);
+  const [activeId, setActiveId] = useState(selectedId);
   const active = Math.max(
     0,
     rows.findIndex((row) => row.key === activeId),
@@ -41,6 +43,10 @@ export function VirtualList<Row extends { key: string }>(props: ListProps<Row>):
   const items = virtualizer.getVirtualItems();
   const { startIndex = 0, endIndex = 0 } = virtualizer.range ?? {};
   useLayoutEffect(() => onRange(startIndex, endIndex), [startIndex, endIndex]);
+  useLayoutEffect(() => {
+    const index = rows.findIndex((row) => row.key === selectedId);
+    if (index >= 0) virtualizer.scrollToIndex(index);
+  }, [selectedId]);
   useLayoutEffect(() => {
     const { current } = scroller;
     return () => void (hadFocus = current?.contains(document.activeElement) === true);

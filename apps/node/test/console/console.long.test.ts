@@ -33,7 +33,7 @@ afterAll(() => rig.close());
 
 async function reader(by: Browser, name: string, ...prefixes: string[]) {
   const grant = prefixes.map((prefix) => ({ permission: "read", keyspace, prefix: b64(prefix) }));
-  await by.call("changeRole", { name, grant });
+  await by.call("changeRole", { name, grant, create: true });
   await by.call("changeUser", { name, create: true, addRoles: [name] });
   return by.call("createToken", { user: name });
 }

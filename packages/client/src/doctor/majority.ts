@@ -15,6 +15,22 @@ export function awayFrom(shards: readonly ShardStatus[]): readonly string[] {
   return [...new Set(away.map(({ nodeId }) => nodeId))].toSorted();
 }
 
+/**
+ * Advises a restart of those nodes that are down. One that is up while its replicas do not answer has
+ * just started, unless another finding names its trouble.
+ * @param detail completes the sentence `Restart NODES`
+ */
+export function howToBringBack(
+  away: readonly string[],
+  { nodes }: ClusterStatus,
+  detail: string,
+): string {
+  const up = away.filter((id) => nodes.some(({ nodeId, reachable }) => nodeId === id && reachable));
+  const down = away.filter((nodeId) => !up.includes(nodeId));
+  if (down.length > 0) return `Restart ${listed(down)}${detail}`;
+  return `The replicas on ${listed(up)} are not open yet: check again. If this persists, the log there says why.`;
+}
+
 /** Whether a shard, or the metadata group, has too few nodes to elect a leader. */
 export function hasLostMajority({ shards, nodes, metaLeader }: ClusterStatus): boolean {
   const up = nodes.filter(({ reachable }) => reachable).length;
@@ -41,8 +57,8 @@ export function howToRegainMajority(away: readonly string[], cluster: ClusterSta
   const rescue = cluster.shards.every((shard) => upOf(shard) > 0)
     ? `leave the other nodes running, take \`titan backup DIR --stale --endpoint ${endpoints}\` and restore it`
     : "restore your latest backup";
-  return (
-    `Restart ${listed(away)} with the existing data, or repair the network. Do not empty any directory. ` +
-    `If that data is permanently lost, ${rescue} into a new cluster; see "Lost majority" in docs/operate/runbooks.md.`
-  );
+  const detail =
+    " with the existing data, or repair the network. Do not empty any directory. " +
+    `If that data is permanently lost, ${rescue} into a new cluster; see "Lost majority" in docs/operate/runbooks.md.`;
+  return howToBringBack(away, cluster, detail);
 }

@@ -17,7 +17,14 @@ import {
   warning,
 } from "./finding.js";
 import { isFork } from "./fork-checks.js";
-import { awayFrom, hasMajority, howToRegainMajority, upOf, votersOf } from "./majority.js";
+import {
+  awayFrom,
+  hasMajority,
+  howToBringBack,
+  howToRegainMajority,
+  upOf,
+  votersOf,
+} from "./majority.js";
 import { howToReplace, obstacleToMoves } from "./node-checks.js";
 
 /**
@@ -64,7 +71,7 @@ export function checkReplicas(cluster: ClusterStatus): readonly Observation[] {
     const expected = awayFrom(thin).filter((nodeId) => !leaving.has(nodeId));
     const advice =
       expected.length > 0
-        ? `Restart ${listed(expected)} before another node fails.`
+        ? howToBringBack(expected, cluster, " before another node fails.")
         : howToReplace(cluster);
     found.push(warning("replicas", sentence(meaning), advice, { cause: OUTAGE }));
   }

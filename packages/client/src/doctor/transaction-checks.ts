@@ -8,7 +8,6 @@ import type {
 } from "../features/admin/cluster-status.js";
 import {
   type Finding,
-  listed,
   type Observation,
   OUTAGE,
   ok,
@@ -17,7 +16,7 @@ import {
   shardsNamed,
   warning,
 } from "./finding.js";
-import { awayFrom, hasMajority } from "./majority.js";
+import { awayFrom, hasMajority, howToBringBack } from "./majority.js";
 
 /** Fewer conflicts per minute than this are not reported, whatever their share of the commits. */
 const MIN_CONFLICTS = 60;
@@ -51,8 +50,9 @@ export function checkContention(contention: NodeStatus["contention"]): readonly 
 
 function checkBlocked(
   reports: readonly TransactionStatus[],
-  { shards }: ClusterStatus,
+  cluster: ClusterStatus,
 ): Observation[] {
+  const { shards } = cluster;
   const all = reports.flatMap(({ blocked }) => blocked).toSorted((a, b) => a.shard - b.shard);
   return shards.flatMap((deciding) => {
     const blocked = all.filter(({ decidingShard }) => decidingShard === deciding.shard);
@@ -67,7 +67,7 @@ function checkBlocked(
       return warning("transactions", `${meaning}.`, advice);
     }
     const effect = "which has no majority: calls on those keys time out.";
-    const advice = `Restart ${listed(awayFrom([deciding]))}. The keys are then unlocked automatically.`;
+    const advice = `${howToBringBack(awayFrom([deciding]), cluster, ".")} The keys are then unlocked automatically.`;
     return problem("transactions", `${meaning}, ${effect}`, advice, { cause: OUTAGE });
   });
 }

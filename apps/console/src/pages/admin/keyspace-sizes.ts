@@ -2,8 +2,11 @@
 import { useSignal } from "@preact/signals";
 import type { ResponseOf } from "../../model/api.js";
 import { call } from "../../state/http.js";
-import { useQuery } from "../../state/query.js";
+import { overview } from "../../state/live.js";
+import { type Query, useQuery } from "../../state/query.js";
 import { keyspaces, may } from "../../state/session.js";
+
+const MEASURE_EVERY_MS = 10_000;
 
 export type Size = ResponseOf<"measureKeyspace">;
 
@@ -12,21 +15,27 @@ export function mayDrop(keyspace: string): boolean {
 }
 
 /** Measures one keyspace at a time, since each is a scan. One that cannot be read has no size. */
-export function useSizes(): ReadonlyMap<string, Size> {
+export function useSizes(): { sizes: ReadonlyMap<string, Size>; measuring: Query<void> } {
   const sizes = useSignal<ReadonlyMap<string, Size>>(new Map());
   const names = keyspaces.value.map(({ name }) => name).filter(mayDrop);
-  useQuery(
+  const measuring = useQuery(
     async (signal) => {
+      let failure: Error | undefined;
       for (const keyspace of names) {
-        const size = await call("measureKeyspace", { keyspace }, signal).catch(() => undefined);
-        if (signal.aborted) return;
         const known = new Map(sizes.peek());
-        if (size === undefined) known.delete(keyspace);
-        else known.set(keyspace, size);
+        try {
+          known.set(keyspace, await call("measureKeyspace", { keyspace }, signal));
+        } catch (error) {
+          known.delete(keyspace);
+          failure ??= error as Error;
+        }
+        if (signal.aborted) return;
         sizes.value = known;
       }
+      if (failure !== undefined) throw failure;
     },
     [names.join()],
+    () => overview.value && Math.floor(overview.value.atMs / MEASURE_EVERY_MS),
   );
-  return sizes.value;
+  return { sizes: sizes.value, measuring };
 }

@@ -1,6 +1,5 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren, VNode } from "preact";
-import { useState } from "preact/hooks";
 import type { KeyspaceInfo, ResponseOf } from "../../model/api.js";
 import {
   COUNT,
@@ -8,19 +7,22 @@ import {
   DURATION,
   exactQuantity,
   formatCount,
+  formatDuration,
   formatSize,
   parseQuantity,
   SIZE,
 } from "../../model/quantities.js";
+import { elapsedSince } from "../../state/browser.js";
 import { call } from "../../state/http.js";
 import { overview } from "../../state/live.js";
 import { useQuery } from "../../state/query.js";
 import { isAdmin, keyspaces } from "../../state/session.js";
 import { type Action, ActionDialog, action } from "../../ui/action-dialog.js";
 import { CreateButton, DialogButton } from "../../ui/dialog.js";
-import { Checkboxes, required, Select, TextField } from "../../ui/fields.js";
+import { TextField } from "../../ui/fields.js";
 import { actionsColumn, type Column, PageHeader, TableCard } from "../../ui/layout.js";
 import { Badge, Failure, Loaded, Meter } from "../../ui/status.js";
+import { CreateKeyspace, EditKeyspace } from "./keyspace-settings.js";
 import { mayDrop, type Size, useSizes } from "./keyspace-sizes.js";
 
 type Quota = ResponseOf<"listQuotas">["quotas"][number];
@@ -31,7 +33,7 @@ export function KeyspacesPage(): VNode {
     [isAdmin.value],
     () => overview.value,
   );
-  const sizes = useSizes();
+  const { sizes, measuring } = useSizes();
   return (
     <>
       <PageHeader
@@ -43,13 +45,20 @@ export function KeyspacesPage(): VNode {
       {query.error.value && (
         <Failure error={query.error.value}>The quotas could not be updated.</Failure>
       )}
+      {measuring.error.value && (
+        <Failure error={measuring.error.value}>Some keyspaces could not be counted.</Failure>
+      )}
       <TableCard
         label="Keyspaces"
         columns={columnsOf(query.data.value, sizes)}
         rows={keyspaces.value}
       />
-      {isAdmin.value && (
-        <small>Without a quota, only the first 10,000 keys or 8 MiB are counted.</small>
+      {sizes.size > 0 && (
+        <small>
+          Without a quota, only the first 10,000 keys or 8 MiB are counted.{" "}
+          {measuring.readAtMs.value > 0 &&
+            `The count is ${formatDuration(elapsedSince(measuring.readAtMs.value))} old.`}
+        </small>
       )}
     </>
   );
@@ -82,7 +91,7 @@ function columnsOf(
       cell: ({ defaultTtlMs }) => exactQuantity(defaultTtlMs, DURATION) || undefined,
     },
     ...(keyspaces.value.some(({ name }) => mayDrop(name)) ? usage : []),
-    actionsColumn(({ name }) => (
+    actionsColumn(({ name, ...settings }) => (
       <>
         {name !== "default" && mayDrop(name) && (
           <DialogButton
@@ -90,6 +99,11 @@ function columnsOf(
             opens={<DropKeyspace name={name} quota={quotaOf(name)} />}
           >
             Drop
+          </DialogButton>
+        )}
+        {mayDrop(name) && (
+          <DialogButton class="quiet" opens={<EditKeyspace name={name} {...settings} />}>
+            Edit
           </DialogButton>
         )}
         {quotas && (
@@ -132,62 +146,6 @@ function measured(size: Size | undefined, measure: "Bytes" | "Keys"): string | u
   if (size === undefined) return undefined;
   const text = measure === "Bytes" ? formatSize(size.bytes) : formatCount(size.keys);
   return size.isExact ? text : `> ${text}`;
-}
-
-const KINDS = {
-  raft: "Raft: linearizable, with transactions and watches",
-  quorum: "Quorum: leaderless, with siblings after conflicts",
-};
-const SLOPPY = "Other nodes stand in for unreachable replicas";
-const SAVED_RULES = "An isolated node uses its saved access rules";
-
-function CreateKeyspace(): VNode {
-  const [kind, setKind] = useState("raft");
-  const name = useSignal("");
-  const ttl = useSignal("");
-  const r = useSignal("");
-  const w = useSignal("");
-  const options = useSignal<string[]>([]);
-  const plan = (): Action => {
-    const request = {
-      name: required(name.value.trim(), "a name"),
-      defaultTtlMs: parseQuantity(ttl.value, DURATION, "The default TTL"),
-      ...(kind === "quorum" && {
-        quorum: {
-          r: parseQuantity(r.value, COUNT, "R"),
-          w: parseQuantity(w.value, COUNT, "W"),
-          sloppy: options.value.includes(SLOPPY),
-          savedRules: options.value.includes(SAVED_RULES),
-        },
-      }),
-    };
-    return action("createKeyspace", request, `Created keyspace ${request.name}`);
-  };
-  return (
-    <ActionDialog title="New keyspace" verb="Create" plan={plan}>
-      <TextField
-        label="Name"
-        value={name}
-        hint="Up to 64 of a-z, 0-9, - and _, beginning with a letter."
-      />
-      <TextField
-        label="Default TTL"
-        value={ttl}
-        placeholder="No expiry"
-        hint="For values written without one, such as 30m or 7d."
-      />
-      <Select label="Replication" names={KINDS} value={kind} onChange={setKind} />
-      {kind === "quorum" && (
-        <>
-          <div class="pair">
-            <TextField label="Replicas per read (R)" value={r} placeholder="Majority" />
-            <TextField label="Replicas per write (W)" value={w} placeholder="Majority" />
-          </div>
-          <Checkboxes label="During failures" options={[SLOPPY, SAVED_RULES]} value={options} />
-        </>
-      )}
-    </ActionDialog>
-  );
 }
 
 function DropKeyspace({ name, quota }: { name: string; quota: Quota | undefined }): VNode {

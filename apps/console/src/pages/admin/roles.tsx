@@ -25,9 +25,7 @@ export function RolesPage(): VNode {
         title="Roles"
         note="A role grants permissions on keyspaces or on prefixes within them."
       >
-        {query.data.value && (
-          <CreateButton label="New role" opens={<AddGrant existing={query.data.value.roles} />} />
-        )}
+        {query.data.value && <CreateButton label="New role" opens={<AddGrant />} />}
       </PageHeader>
       <AccessMode />
       <Loaded query={query}>
@@ -81,7 +79,7 @@ function Grants({ name, grants }: Role): VNode {
           {!BUILT_IN.includes(name) && (
             <DialogButton
               class="quiet"
-              aria-label={`Revoke ${grant.permission}`}
+              aria-label={`Revoke ${grant.permission} on ${scopeOf(grant)} from ${name}`}
               opens={<RevokeGrant name={name} grant={grant} />}
             >
               <Icon name="close" />
@@ -91,6 +89,11 @@ function Grants({ name, grants }: Role): VNode {
       ))}
     </ul>
   );
+}
+
+function scopeOf({ keyspace, prefix }: Grant): string {
+  const keys = prefix === "" ? "all keys" : `prefix ${escapeKey(atob(prefix))}`;
+  return `${keys} in ${keyspace === "*" ? "all keyspaces" : keyspace}`;
 }
 
 function Scope({ keyspace, prefix }: Grant): VNode {
@@ -108,22 +111,21 @@ function Scope({ keyspace, prefix }: Grant): VNode {
   );
 }
 
-function AddGrant({ to, existing }: { to?: string; existing?: readonly Role[] }): VNode {
+function AddGrant({ to }: { to?: string }): VNode {
   const [keyspace, setKeyspace] = useState("default");
   const role = useSignal(to ?? "");
   const prefix = useSignal("");
   const permissions = useSignal(["read"]);
   const plan = (): Action => {
     const name = required(role.value.trim(), "a name");
-    if (existing?.some((one) => one.name === name))
-      throw new RangeError(`The role ${name} already exists.`);
     if (permissions.value.length === 0) throw new RangeError("Select a permission.");
     const grant = permissions.value.map((permission) => ({
       permission,
       keyspace,
       prefix: btoa(parseEscaped(prefix.value)),
     }));
-    return action("changeRole", { name, grant }, `${to ? "Changed" : "Created"} role ${name}`);
+    const request = { name, grant, create: to === undefined };
+    return action("changeRole", request, `${to ? "Changed" : "Created"} role ${name}`);
   };
   return (
     <ActionDialog

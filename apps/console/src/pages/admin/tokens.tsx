@@ -90,7 +90,7 @@ function Secret({ user, token }: { user: string; token: string }): VNode {
         <Notice tone="warning" title="Copy the token now.">
           It cannot be shown again.
         </Notice>
-        <Snippet label="Token" text={token} />
+        <Snippet label="Token" text={token} autofocus />
       </div>
       <footer>
         <button type="button" class="primary" onClick={closeDialog}>

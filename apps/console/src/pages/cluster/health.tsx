@@ -3,7 +3,7 @@ import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { Overview } from "../../model/api.js";
 import { counted } from "../../model/quantities.js";
-import { isDisconnected } from "../../state/live.js";
+import { isOverviewStale } from "../../state/live.js";
 import { Icon } from "../../ui/icon.js";
 
 const HEADLINES = {
@@ -19,7 +19,8 @@ export function Health({ findings, causes }: Pick<Overview, "findings" | "causes
   const count = (severity: string): number =>
     items.filter((one) => one.severity === severity).length;
   const found = (["problem", "warning"] as const).filter((severity) => count(severity) > 0);
-  const tone = isDisconnected.value ? "warning" : (found[0] ?? "ok");
+  const isStale = isOverviewStale();
+  const tone = isStale ? "warning" : (found[0] ?? "ok");
   const summary = [
     ...found.map((severity) => counted(count(severity), severity)),
     `${counted(count("ok"), "check")} passed`,
@@ -30,7 +31,7 @@ export function Health({ findings, causes }: Pick<Overview, "findings" | "causes
       <header>
         <div class="row">
           <Icon name={tone} />
-          <h2 aria-live="polite">{isDisconnected.value ? "Last known health" : HEADLINES[tone]}</h2>
+          <h2 aria-live="polite">{isStale ? "Last known health" : HEADLINES[tone]}</h2>
           <span class="muted">{summary.join(", ")}</span>
         </div>
         <button

@@ -8,7 +8,7 @@ import { call } from "../../state/http.js";
 import { useQuery } from "../../state/query.js";
 import { type Action, ActionDialog } from "../../ui/action-dialog.js";
 import { Loaded, Notice } from "../../ui/status.js";
-import { Conflict } from "./conflict.js";
+import { KeyConflict } from "./key-conflict.js";
 import { goTo, type Place } from "./place.js";
 import { conditionOf, readKey, type Snapshot } from "./snapshot.js";
 
@@ -36,7 +36,11 @@ export function DeleteKey({ place, snapshot }: { place: Place; snapshot: Snapsho
       plan={() => ({ commands: COMMANDS.delete(request), run })}
     >
       <code class="subject">{escapeKey(place.key)}</code>
-      {conflict.value ? <Conflict current={conflict.value} /> : <p>This cannot be undone.</p>}
+      {conflict.value ? (
+        <KeyConflict current={conflict.value} opened={snapshot} />
+      ) : (
+        <p>This cannot be undone.</p>
+      )}
     </ActionDialog>
   );
 }

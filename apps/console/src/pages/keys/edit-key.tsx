@@ -1,5 +1,5 @@
 /** Creates a key, edits it or resolves its siblings, provided that it is as the user last saw it. */
-import { type Signal, useSignal } from "@preact/signals";
+import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
 import type { RequestOf } from "../../model/api.js";
@@ -7,22 +7,28 @@ import { type Bytes, escapeKey, parseEscaped } from "../../model/bytes.js";
 import { COMMANDS, type Command, persistCommand } from "../../model/cli.js";
 import { fromDraft, toDraft } from "../../model/draft.js";
 import { folderOf } from "../../model/listing.js";
-import { DURATION, exactQuantity, parseQuantity } from "../../model/quantities.js";
 import { call } from "../../state/http.js";
 import { type Action, ActionDialog } from "../../ui/action-dialog.js";
-import { required, Select, TextField } from "../../ui/fields.js";
-import { Conflict } from "./conflict.js";
+import { required, TextField } from "../../ui/fields.js";
+import {
+  type Expiry,
+  ExpiryFields,
+  hasExpiryOf,
+  remainingMs,
+  toExpiryRequest,
+  unexpiredMs,
+} from "./expiry.js";
+import { KeyConflict } from "./key-conflict.js";
 import { delimiter, goTo, keyspaceNamed, type Place } from "./place.js";
 import { conditionOf, readKey, type Snapshot } from "./snapshot.js";
 import { ValueEditor } from "./value-editor.js";
 import { ValueView } from "./value-view.js";
 
-type Expiry = "keep" | "default" | "custom";
-
 export function EditKey({ place, snapshot }: { place: Place; snapshot?: Snapshot }): VNode {
   const { keyspace } = place;
   const { value = "", siblings = [] } = snapshot?.entry ?? {};
   const original = useMemo(() => toDraft(atob(value)), []);
+  const sinceMs = useMemo(Date.now, []);
   const name = useSignal(escapeKey(snapshot ? place.key : place.prefix));
   const draft = useSignal(original);
   const expiry = useSignal<Expiry>(snapshot ? "keep" : "default");
@@ -38,17 +44,18 @@ export function EditKey({ place, snapshot }: { place: Place; snapshot?: Snapshot
       ...target,
       ...conditionOf(seen),
       value: btoa(fromDraft(draft.value)),
-      ttlMs: toTtlMs(expiry.value, ttl.value),
+      ...toExpiryRequest(expiry.value, ttl.value, snapshot),
     };
     const run: Action["run"] = async () => {
       // Each sibling has its own TTL, and the server does not know which one was chosen.
-      const ttlMs = request.ttlMs ?? (siblings.length > 1 ? siblingTtlMs(seen) : undefined);
+      const ttlMs = request.ttlMs ?? (siblings.length > 1 ? unexpiredMs(seen) : undefined);
       const { applied, warning } = await call("put", { ...request, ttlMs });
-      if (applied) {
+      const current = applied ? undefined : await readKey(target);
+      // A save whose reply was lost makes its own repetition conflict.
+      if (current === undefined || isSaved(request, { seen, current, sinceMs })) {
         if (!snapshot) goTo({ keyspace, prefix: folderOf(key, delimiter.value), key });
-        return { text: "Saved the key", warning };
+        return { text: applied ? "Saved the key" : "The key was already saved", warning };
       }
-      const current = await readKey(target);
       refusal.value = { key, current };
       if (!current.entry && expiry.value === "keep")
         expiry.value = remainingMs(seen) > 0 ? "custom" : "default";
@@ -72,23 +79,28 @@ export function EditKey({ place, snapshot }: { place: Place; snapshot?: Snapshot
       ) : (
         <TextField label="Key" value={name} hint="Write \xNN for any byte." />
       )}
-      {conflict && <Conflict current={conflict} isNew={!snapshot} />}
+      {conflict && <KeyConflict current={conflict} opened={snapshot} />}
       <ValueEditor draft={draft} />
-      {siblings.length > 1 && (
-        <details>
-          <summary>This value replaces {siblings.length} siblings</summary>
-          {siblings.map((one, at) => (
-            <ValueView label={`Sibling ${at + 1}`} base64={one.value} />
-          ))}
-        </details>
-      )}
+      {siblings.length > 1 && <Replaced siblings={siblings} />}
       <ExpiryFields
         keyspace={keyspace}
         expiry={expiry}
         ttl={ttl}
         canKeep={snapshot !== undefined && seen?.entry !== undefined}
+        hasConflict={snapshot !== undefined && conflict !== undefined}
       />
     </ActionDialog>
+  );
+}
+
+function Replaced({ siblings }: { siblings: readonly { value: string }[] }): VNode {
+  return (
+    <details>
+      <summary>This value replaces {siblings.length} siblings</summary>
+      {siblings.map((one, at) => (
+        <ValueView label={`Sibling ${at + 1}`} base64={one.value} />
+      ))}
+    </details>
   );
 }
 
@@ -97,22 +109,9 @@ function titleOf(keyspace: string, snapshot: Snapshot | undefined): string {
   return (snapshot.entry?.siblings?.length ?? 0) > 1 ? "Resolve siblings" : "Edit key";
 }
 
-function toTtlMs(expiry: Expiry, text: string): number | undefined {
-  if (expiry === "custom")
-    return parseQuantity(required(text.trim(), "a TTL"), DURATION, "The TTL");
-  return expiry === "keep" ? undefined : 0;
-}
-
-/** 0 if the key does not expire. */
-function remainingMs(seen: Snapshot | undefined): number {
-  if (seen?.entry?.ttlMs === undefined) return 0;
-  return Math.max(1, seen.entry.ttlMs - (Date.now() - seen.readAtMs));
-}
-
-function siblingTtlMs(seen: Snapshot | undefined): number {
-  const ttlMs = remainingMs(seen);
-  if (ttlMs === 1) throw new RangeError("This sibling has expired. Choose another expiry.");
-  return ttlMs;
+function isSaved(request: RequestOf<"put">, found: Parameters<typeof hasExpiryOf>[1]): boolean {
+  const { value, siblings = [] } = found.current.entry ?? {};
+  return value === request.value && siblings.length <= 1 && hasExpiryOf(request, found);
 }
 
 /** The CLI cannot keep an expiry, so its commands restate it. */
@@ -120,35 +119,7 @@ function commandsOf(request: RequestOf<"put">, seen: Snapshot | undefined): Comm
   const { quorum, defaultTtlMs = 0 } = keyspaceNamed(request.keyspace) ?? {};
   const ttlMs = request.ttlMs ?? 1000 * Math.ceil(remainingMs(seen) / 1000);
   const put = COMMANDS.put({ ...request, ttlMs, context: quorum && (request.context ?? "") });
-  const staysPersistent = request.ttlMs === undefined && ttlMs === 0 && defaultTtlMs > 0 && !quorum;
+  const skipsDefault = request.ttlMs === undefined || request.skipDefaultTtl === true;
+  const staysPersistent = skipsDefault && ttlMs === 0 && defaultTtlMs > 0 && !quorum;
   return staysPersistent ? [...put, ...persistCommand(request)] : put;
-}
-
-interface ExpiryProps {
-  keyspace: string;
-  expiry: Signal<Expiry>;
-  ttl: Signal<string>;
-  canKeep: boolean;
-}
-
-function ExpiryFields({ keyspace, expiry, ttl, canKeep }: ExpiryProps): VNode {
-  const defaultTtl = exactQuantity(keyspaceNamed(keyspace)?.defaultTtlMs ?? 0, DURATION);
-  const names = {
-    ...(canKeep && { keep: "Unchanged" }),
-    default: defaultTtl === "" ? "Never" : `Keyspace default (${defaultTtl})`,
-    custom: "After a TTL",
-  };
-  return (
-    <div class="pair">
-      <Select
-        label="Expiry"
-        names={names}
-        value={expiry.value}
-        onChange={(chosen) => (expiry.value = chosen as Expiry)}
-      />
-      {expiry.value === "custom" && (
-        <TextField label="TTL" value={ttl} placeholder="30s, 5m, 2h or 7d" />
-      )}
-    </div>
-  );
 }

@@ -1,42 +1,31 @@
-/** The keys and folders under a prefix. Pages load on scrolling, and only rows in view refresh. */
-import { useSignal } from "@preact/signals";
+/** The keys and folders under a prefix. Pages load on scrolling. */
+import { type Signal, useSignal } from "@preact/signals";
 import type { VNode } from "preact";
-import { useEffect } from "preact/hooks";
+import { useEffect, useRef } from "preact/hooks";
 import { escapeKey } from "../../model/bytes.js";
-import { folderOf, type Listing, mergePage, type Row } from "../../model/listing.js";
+import { folderOf, type Listing, type Row } from "../../model/listing.js";
 import { counted, formatSize } from "../../model/quantities.js";
 import { call } from "../../state/http.js";
-import { changeCount, gapCount, lacksMajority } from "../../state/live.js";
-import { useQuery } from "../../state/query.js";
+import { changeCount, gapCount, isLive, lacksMajority } from "../../state/live.js";
+import { type Query, useQuery } from "../../state/query.js";
 import { Icon } from "../../ui/icon.js";
 import { Badge, Empty, Loaded, Loading } from "../../ui/status.js";
 import { VirtualList } from "../../ui/virtual-list.js";
-import { delimiter, isLive, linkTo, type Place } from "./place.js";
+import {
+  extend,
+  type Folder,
+  MARGIN,
+  MAX_ROWS,
+  nextPage,
+  refresh,
+  type View,
+} from "./load-listing.js";
+import { delimiter, linkTo, type Place } from "./place.js";
 import { Ttl } from "./ttl.js";
 
-const MAX_ROWS = 10_000;
-/** Rows above and below the view that are kept loaded and current. */
-const MARGIN = 20;
-/** Large values make pages short, so the view may span several. */
-const MAX_REFRESH_PAGES = 5;
 const MAX_NAME_BYTES = 300;
 
-interface View {
-  readonly first: number;
-  readonly last: number;
-}
-
-/** Where the next page begins, if it is needed now. */
-function nextPage({ rows, next }: Listing, view: View): string | undefined {
-  return rows.length < MAX_ROWS && view.last + MARGIN >= rows.length ? next : undefined;
-}
-
-async function load(
-  place: Place,
-  view: View,
-  previous: Listing | undefined,
-  signal: AbortSignal,
-): Promise<Listing> {
+function folderAt(place: Place, selected: string, signal: AbortSignal): Folder {
   const request = {
     keyspace: place.keyspace,
     prefix: btoa(place.prefix),
@@ -44,33 +33,42 @@ async function load(
     hashFolders: true,
     stale: lacksMajority.value,
   };
-  const top = view.first > MARGIN ? previous?.rows[view.first - MARGIN]?.path : undefined;
-  const bottom = previous?.rows[view.last]?.path ?? "";
-  let start = (previous && nextPage(previous, view)) ?? top ?? place.start;
-  let listing = previous;
-  for (let pages = 1; ; pages++) {
-    const page = await call("list", { ...request, start: btoa(start) }, signal);
-    listing = mergePage(listing, start, page, Date.now());
-    if (page.next === undefined || pages === MAX_REFRESH_PAGES) return listing;
-    start = atob(page.next);
-    if (start > bottom) return listing;
-  }
+  const list: Folder["list"] = (page) => call("list", { ...request, ...page }, signal);
+  return { start: place.start, selected, list };
+}
+
+function useListing(place: Place, view: Signal<View>): Query<Listing> {
+  const isExtending = useRef(false);
+  const query = useQuery<Listing>(
+    (signal, previous) => {
+      const isSought = previous === undefined && place.key.startsWith(place.prefix);
+      const folder = folderAt(place, isSought ? place.key : "", signal);
+      const onlyExtends = isExtending.current;
+      isExtending.current = false;
+      return previous && onlyExtends
+        ? extend(folder, previous, view.value)
+        : refresh(folder, previous, view.value);
+    },
+    [lacksMajority.value],
+    () => {
+      const changes = isLive.value ? `${changeCount.value} ${gapCount.value}` : "";
+      return `${changes} ${Math.floor(view.value.first / MARGIN)}`;
+    },
+  );
+  const wanted = query.data.value && nextPage(query.data.value, view.value);
+  useEffect(() => {
+    if (wanted === undefined) return;
+    isExtending.current = true;
+    query.reload();
+    // The reload may have cancelled a refresh.
+    query.invalidate();
+  }, [wanted]);
+  return query;
 }
 
 export function KeyList({ place }: { place: Place }): VNode {
   const view = useSignal<View>({ first: 0, last: 0 });
-  const query = useQuery<Listing>(
-    (signal, previous) => load(place, view.value, previous, signal),
-    [lacksMajority.value],
-    () =>
-      isLive.value
-        ? `${changeCount.value} ${gapCount.value} ${Math.floor(view.value.first / MARGIN)}`
-        : undefined,
-  );
-  const wanted = query.data.value && nextPage(query.data.value, view.value);
-  useEffect(() => {
-    if (wanted !== undefined) query.reload();
-  }, [wanted]);
+  const query = useListing(place, view);
   return (
     <Loaded query={query}>
       {({ rows, next }) => {
@@ -91,7 +89,11 @@ export function KeyList({ place }: { place: Place }): VNode {
               <span>TTL</span>
               <span>Size</span>
             </div>
-            <VirtualList rows={rows} onRange={(first, last) => (view.value = { first, last })}>
+            <VirtualList
+              rows={rows}
+              selectedId={btoa(place.key)}
+              onRange={(first, last) => (view.value = { first, last })}
+            >
               {(row, tabIndex) => <Item row={row} place={place} tabIndex={tabIndex} />}
             </VirtualList>
             <footer>
@@ -140,7 +142,7 @@ function Item({ row, place, tabIndex }: { row: Row; place: Place; tabIndex: numb
           <span>
             {row.ttlMs !== undefined && <Ttl ttlMs={row.ttlMs} readAtMs={row.readAtMs} />}
           </span>
-          <span>{formatSize(row.size)}</span>
+          <span>{row.size !== undefined && formatSize(row.size)}</span>
         </>
       )}
     </a>

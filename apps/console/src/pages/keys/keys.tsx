@@ -1,8 +1,17 @@
+import { type Signal, useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import { escapeKey, parseEscaped } from "../../model/bytes.js";
 import { folderOf } from "../../model/listing.js";
-import { changeCount, changes, isWatching, lacksMajority, watched } from "../../state/live.js";
+import {
+  changeCount,
+  changes,
+  isLive,
+  isWatching,
+  lacksMajority,
+  watched,
+} from "../../state/live.js";
+import { actionCount } from "../../state/query.js";
 import { keyspaces, may } from "../../state/session.js";
 import { CreateButton, DialogButton } from "../../ui/dialog.js";
 import { Select, VERBATIM } from "../../ui/fields.js";
@@ -15,10 +24,10 @@ import { EditKey } from "./edit-key.js";
 import { KeyDetails } from "./key-details.js";
 import { KeyList } from "./key-list.js";
 import {
+  chooseDelimiter,
   currentPlace,
   delimiter,
   goTo,
-  isLive,
   keyspaceNamed,
   linkTo,
   type Place,
@@ -47,17 +56,25 @@ export function KeysPage(): VNode {
     (!isReadable && "Open a prefix that you may read to follow its changes.") ||
     (lacksMajority.value && "Watching requires a majority of the nodes.");
   useWatch(place, !noWatch);
+  const typed = useSignal(escapeKey(prefix));
+  useLayoutEffect(() => void (typed.value = escapeKey(prefix)), [keyspace, prefix]);
+  // The buttons act on the prefix in the field, whether or not it was submitted.
+  const target = { ...place, prefix: parseEscaped(typed.value) };
+  const mayDelete =
+    target.prefix !== "" &&
+    granted.some((one) => target.prefix.startsWith(one)) &&
+    may("write", keyspace, target.prefix);
   return (
     <>
       <PageHeader title="Keys" note="Browse, watch and edit the stored data.">
-        {prefix !== "" && isReadable && may("write", keyspace, prefix) && (
-          <DialogButton opens={<DeletePrefix place={place} />}>Delete by prefix</DialogButton>
+        {mayDelete && (
+          <DialogButton opens={<DeletePrefix place={target} />}>Delete by prefix</DialogButton>
         )}
         {info && may("write", keyspace) && (
-          <CreateButton label="New key" opens={<EditKey place={place} />} />
+          <CreateButton label="New key" opens={<EditKey place={target} />} />
         )}
       </PageHeader>
-      <Toolbar place={place} />
+      <Toolbar place={place} typed={typed} />
       {granted.length > 0 && !granted.includes("") && <Granted keyspace={keyspace} />}
       {granted.length === 0 ? (
         <div class="card">
@@ -82,7 +99,7 @@ export function KeysPage(): VNode {
                 Live
               </label>
             </header>
-            <KeyList key={linkTo({ keyspace, prefix, start }) + delimiter.value} place={place} />
+            <KeyList key={linkTo({ keyspace, prefix, start })} place={place} />
           </section>
           {key === "" ? (
             <Changes
@@ -124,11 +141,9 @@ function Granted({ keyspace }: { keyspace: string }): VNode {
   );
 }
 
-function Toolbar({ place: { keyspace, prefix } }: { place: Place }): VNode {
+function Toolbar({ place, typed }: { place: Place; typed: Signal<string> }): VNode {
+  const { keyspace } = place;
   const input = useRef<HTMLInputElement>(null);
-  useLayoutEffect(() => {
-    if (input.current) input.current.value = escapeKey(prefix);
-  }, [keyspace, prefix]);
   useEffect(() => {
     const focusOnSlash = (event: KeyboardEvent): void => {
       if (
@@ -145,7 +160,9 @@ function Toolbar({ place: { keyspace, prefix } }: { place: Place }): VNode {
   }, []);
   const submit = (event: Event): void => {
     event.preventDefault();
-    goTo({ keyspace, prefix: parseEscaped(input.current?.value ?? "") });
+    const prefix = parseEscaped(typed.value);
+    if (prefix === place.prefix) actionCount.value++;
+    goTo({ keyspace, prefix });
   };
   return (
     <form class="toolbar" role="search" onSubmit={submit}>
@@ -159,7 +176,7 @@ function Toolbar({ place: { keyspace, prefix } }: { place: Place }): VNode {
         label="Folder separator"
         names={DELIMITERS}
         value={delimiter.value}
-        onChange={(chosen) => (delimiter.value = chosen)}
+        onChange={(chosen) => chooseDelimiter(place, chosen)}
       />
       <div class="field prefix">
         <label for="prefix">Prefix</label>
@@ -169,6 +186,8 @@ function Toolbar({ place: { keyspace, prefix } }: { place: Place }): VNode {
             ref={input}
             id="prefix"
             type="text"
+            value={typed.value}
+            onInput={(event) => (typed.value = event.currentTarget.value)}
             placeholder="All keys"
             aria-keyshortcuts="/"
           />

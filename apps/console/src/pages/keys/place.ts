@@ -1,5 +1,5 @@
 /** The position in the key browser, which is kept in the URL. */
-import { signal } from "@preact/signals";
+import { computed } from "@preact/signals";
 import { type Bytes, escapeKey, parseEscaped } from "../../model/bytes.js";
 import { pageQuery, stored } from "../../state/browser.js";
 import { keyspaces } from "../../state/session.js";
@@ -13,8 +13,15 @@ export interface Place {
   readonly key: Bytes;
 }
 
-export const delimiter = stored("localStorage", "delimiter", "/");
-export const isLive = signal(true);
+const preferredDelimiter = stored("localStorage", "delimiter", "/");
+export const delimiter = computed(
+  () => pageQuery.value.get("separator") ?? preferredDelimiter.value,
+);
+
+export function chooseDelimiter(place: Place, chosen: string): void {
+  preferredDelimiter.value = chosen;
+  location.hash = linkTo(place, chosen);
+}
 
 export function keyspaceNamed(name: string): (typeof keyspaces.value)[number] | undefined {
   return keyspaces.value.find((one) => one.name === name);
@@ -36,9 +43,11 @@ export function currentPlace(): Place {
   return { keyspace, prefix, start: read("start"), key: read("key") };
 }
 
-export function linkTo(place: Partial<Place>): string {
+export function linkTo(place: Partial<Place>, separator = delimiter.value): string {
   const fields = Object.entries(place).filter(([name, value]) => value !== "" || name === "prefix");
-  return `#/keys?${new URLSearchParams(fields.map(([name, value]) => [name, escapeKey(value)])).toString()}`;
+  const query = new URLSearchParams(fields.map(([name, value]) => [name, escapeKey(value)]));
+  query.set("separator", separator);
+  return `#/keys?${query.toString()}`;
 }
 
 export function goTo(place: Partial<Place>): void {

@@ -3,7 +3,9 @@
 import { randomBytes } from "node:crypto";
 import { z } from "zod";
 import { hashToken } from "../../calls/access/policy.js";
-import { type Fields, toBase64, type UnaryName } from "./gateway.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import { ALL_KEYSPACES } from "../../model/map/access-state.js";
+import { type Fields, type Gateway, toBase64, type UnaryName } from "./gateway.js";
 import type { KEY_ROUTES } from "./key-routes.js";
 import { count, OF_PREFIX, type Route, type Routes, route } from "./route.js";
 
@@ -33,6 +35,24 @@ function forward<Name extends UnaryName>(
   });
 }
 
+/** ChangeRole creates a missing role, merges into an existing one, and takes any keyspace's name. */
+async function checkRoleChange(
+  change: { name: string; create: boolean; grant: readonly { keyspace: string }[] },
+  gateway: Gateway,
+): Promise<void> {
+  const { keyspaces } = await gateway.call("listKeyspaces", {});
+  const { roles } = await gateway.call("getAccess", {});
+  if (roles.some((role) => role.name === change.name) === change.create) {
+    const message = `the role ${change.name} ${change.create ? "already exists" : "does not exist"}`;
+    throw new KvError({ code: "FIELD_INVALID", message });
+  }
+  const known = new Set([ALL_KEYSPACES, ...keyspaces.map((one) => one.name)]);
+  const unknown = change.grant.find(({ keyspace }) => !known.has(keyspace));
+  if (unknown === undefined) return;
+  const message = `the keyspace ${unknown.keyspace} does not exist`;
+  throw new KvError({ code: "KEYSPACE_UNKNOWN", message });
+}
+
 export const ADMIN_ROUTES: Omit<Routes, keyof typeof KEY_ROUTES | "session" | "overview"> = {
   createKeyspace: route(
     {
@@ -47,6 +67,13 @@ export const ADMIN_ROUTES: Omit<Routes, keyof typeof KEY_ROUTES | "session" | "o
       return {};
     },
   ),
+  alterKeyspace: forward("alterKeyspace", {
+    name,
+    defaultTtlMs: limit,
+    r: z.uint32().optional(),
+    w: z.uint32().optional(),
+    force: flag,
+  }),
   dropKeyspace: forward("dropKeyspace", { name }),
   listQuotas: route({}, (_request, gateway) => gateway.call("listQuotas", {})),
   setQuota: forward("setQuota", {
@@ -74,7 +101,14 @@ export const ADMIN_ROUTES: Omit<Routes, keyof typeof KEY_ROUTES | "session" | "o
     removeCertificateNames: names,
   }),
   deleteUser: forward("deleteUser", { name }),
-  changeRole: forward("changeRole", { name, grant: grants, revoke: grants }),
+  changeRole: route(
+    { name, create: flag, grant: grants, revoke: grants },
+    async (change, gateway) => {
+      await checkRoleChange(change, gateway);
+      await gateway.call("changeRole", change);
+      return {};
+    },
+  ),
   deleteRole: forward("deleteRole", { name }),
   createToken: route({ user: name, ttlMs: count.default(0) }, async (request, gateway) => {
     // The secret does not come from the `Random` port, which may be seeded.

@@ -120,7 +120,8 @@ export type ListItem =
   | {
       readonly kind: "key";
       readonly key: Base64;
-      readonly size: number;
+      /** Absent with `namesOnly`. */
+      readonly size?: number | undefined;
       readonly revision: number;
       readonly ttlMs?: number | undefined;
       /** The number of versions, in a quorum keyspace. */
@@ -200,6 +201,8 @@ export interface ConsoleApi {
         hashFolders?: boolean | undefined;
         start?: Base64 | undefined;
         limit?: number;
+        /** Reads no values. */
+        namesOnly?: boolean;
       },
     { items: ListItem[]; next?: Base64 | undefined }
   >;
@@ -207,8 +210,11 @@ export interface ConsoleApi {
     OfKey & Stale,
     { entry?: Entry | undefined; shard: number; context?: Base64 | undefined }
   >;
-  /** Without `ttlMs` the key keeps its expiry. 0 stands for the keyspace's default. */
-  put: Call<OfKey & Seen & { value: Base64; ttlMs?: number | undefined }, WriteResult>;
+  /** Without `ttlMs` the key keeps its expiry. 0 is the keyspace's default, unless skipped. */
+  put: Call<
+    OfKey & Seen & { value: Base64; ttlMs?: number | undefined; skipDefaultTtl?: boolean },
+    WriteResult
+  >;
   delete: Call<OfKey & Seen, WriteResult>;
   /** Counts up to 10,000 keys, and returns the first 20. */
   previewDelete: Call<OfPrefix, { count: number; isExact: boolean; keys: Base64[] }>;
@@ -224,6 +230,14 @@ export interface ConsoleApi {
     name: string;
     defaultTtlMs?: number;
     quorum?: Partial<KeyspaceInfo["quorum"]>;
+  }>;
+  /** An R or W of 0 is a majority. */
+  alterKeyspace: Call<{
+    name: string;
+    defaultTtlMs?: number;
+    r?: number;
+    w?: number;
+    force?: boolean;
   }>;
   dropKeyspace: Call<{ name: string }>;
   listQuotas: Call<
@@ -264,8 +278,8 @@ export interface ConsoleApi {
     removeCertificateNames?: string[];
   }>;
   deleteUser: Call<{ name: string }>;
-  /** A grant creates the role if necessary. */
-  changeRole: Call<{ name: string; grant?: Grant[]; revoke?: Grant[] }>;
+  /** The role must be new with `create`, and exist without it. A grant's keyspace must exist. */
+  changeRole: Call<{ name: string; create?: boolean; grant?: Grant[]; revoke?: Grant[] }>;
   deleteRole: Call<{ name: string }>;
   createToken: Call<
     { user: string; ttlMs?: number },

@@ -20,6 +20,7 @@ const stale = z.boolean().optional();
 interface Edit extends z.output<z.ZodObject<typeof SEEN>> {
   readonly value?: Uint8Array;
   readonly ttlMs?: number | undefined;
+  readonly skipDefaultTtl?: boolean | undefined;
 }
 
 export const KEY_ROUTES = {
@@ -31,7 +32,10 @@ export const KEY_ROUTES = {
     const entry = answer.found ? toEntry(answer) : undefined;
     return { entry, shard: answer.shard, context: context && toBase64(context) };
   }),
-  put: route({ ...SEEN, value: bytes, ttlMs: count.optional() }, write),
+  put: route(
+    { ...SEEN, value: bytes, ttlMs: count.optional(), skipDefaultTtl: z.boolean().optional() },
+    write,
+  ),
   delete: route(SEEN, write),
   previewDelete: route(OF_PREFIX, async ({ keyspace, prefix }, gateway) => {
     const request = { keyspace, range: { prefix }, keysOnly: true, limit: PREVIEW_COUNT + 1 };
@@ -79,6 +83,7 @@ async function write(edit: Edit, gateway: Gateway): Promise<WriteResult> {
     keyspace,
     key,
     ttlMs,
+    skipDefaultTtl: edit.skipDefaultTtl,
     keepTtl: seen > 0 && value !== undefined && edit.ttlMs === undefined,
     expected: seen === 0 ? { $case: "absent", value: true } : { $case: "revision", value: seen },
     update: value === undefined ? { $case: "remove", value: true } : { $case: "newValue", value },

@@ -20,6 +20,7 @@ export const LIST_REQUEST = {
   stale: z.boolean().optional(),
   delimiter: bytes.optional(),
   hashFolders: z.boolean().optional(),
+  namesOnly: z.boolean().default(false),
   start: bytes.optional(),
   limit: z.int().min(1).max(1000).default(100),
 };
@@ -74,12 +75,14 @@ export class KeyListing {
   /** @returns whether `prefix` may have more keys */
   async #seek(prefix: Uint8Array, start: Uint8Array): Promise<boolean> {
     const before = this.#items.length;
+    const { namesOnly } = this.#request;
     const room = this.#request.limit - before;
     const hasFolders = (this.#request.delimiter?.length ?? 0) > 0;
     const limit = hasFolders ? Math.min(room, this.#batch) : room;
-    let page = await this.#scan({ prefix, start }, limit, hasFolders);
+    let page = await this.#scan({ prefix, start }, limit, hasFolders || namesOnly);
     // Scan again with values, which are needed to show the sizes of keys. Folders need none.
-    if (hasFolders && page.entries.some(({ key }) => this.#folderOf(key) === undefined)) {
+    const hasKeys = page.entries.some(({ key }) => this.#folderOf(key) === undefined);
+    if (hasFolders && hasKeys && !namesOnly) {
       page = await this.#scan({ prefix, start }, limit, false);
     }
     for (const entry of page.entries) this.#add(entry);
@@ -105,7 +108,8 @@ export class KeyListing {
     if (this.#next === undefined || Buffer.compare(key, this.#next) < 0) return;
     const folder = this.#folderOf(key);
     if (folder === undefined) {
-      const details = { size: value.length, revision, ttlMs, siblings: versions?.count };
+      const size = this.#request.namesOnly ? undefined : value.length;
+      const details = { size, revision, ttlMs, siblings: versions?.count };
       this.#items.push({ kind: "key", key: toBase64(key), ...details });
       this.#next = Buffer.concat([key, Buffer.of(0)]);
       return;
