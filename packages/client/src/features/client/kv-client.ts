@@ -83,6 +83,7 @@ import {
   type WatchOptions,
 } from "../watch/watch.js";
 import type * as api from "./api.js";
+import { readClocks } from "./cluster-clocks.js";
 
 /** The settings that are specific to one view. */
 interface ViewSettings<V> extends Coding<V> {
@@ -154,6 +155,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
       keyspace,
       maxWaitMs: shared.caller.options.maxWaitMs,
       clock: shared.caller.context.clock,
+      readClocks: (options) => readClocks(shared.caller, options),
     };
     Object.defineProperty(this, ORIGIN, { value: origin });
     offerScanAndFetch(

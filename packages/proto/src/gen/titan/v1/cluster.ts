@@ -704,6 +704,8 @@ export interface ClusterSite {
   wallMs: number;
   /** The id that the next keyspace gets. */
   nextKeyspaceId: number;
+  /** The cluster's time, in milliseconds since the Unix epoch. It does not follow jumps of a clock. */
+  clusterTimeMs?: number | undefined;
 }
 
 /** The state of the cluster's nodes, according to the responding one. */

@@ -3264,6 +3264,7 @@ function writeClusterSite($w: WireWriter, $m: cluster.DeepPartial<cluster.Cluste
   if ($m.uptimeMs != null && !($m.uptimeMs === 0)) $w.uint64(16, $m.uptimeMs);
   if ($m.wallMs != null && !($m.wallMs === 0)) $w.uint64(24, $m.wallMs);
   if ($m.nextKeyspaceId != null && !($m.nextKeyspaceId === 0)) $w.uint32(32, $m.nextKeyspaceId);
+  if ($m.clusterTimeMs != null) { $w.uint64(40, $m.clusterTimeMs); }
 }
 
 function readClusterSite($r: WireReader, $end: number): cluster.ClusterSite {
@@ -3271,6 +3272,7 @@ function readClusterSite($r: WireReader, $end: number): cluster.ClusterSite {
   let uptimeMs: cluster.ClusterSite["uptimeMs"] = 0;
   let wallMs: cluster.ClusterSite["wallMs"] = 0;
   let nextKeyspaceId: cluster.ClusterSite["nextKeyspaceId"] = 0;
+  let clusterTimeMs: cluster.ClusterSite["clusterTimeMs"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -3286,12 +3288,15 @@ function readClusterSite($r: WireReader, $end: number): cluster.ClusterSite {
       case 32:
         nextKeyspaceId = $r.uint32();
         break;
+      case 40:
+        clusterTimeMs = $r.safeUint64();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { runs, uptimeMs, wallMs, nextKeyspaceId };
+  return { runs, uptimeMs, wallMs, nextKeyspaceId, clusterTimeMs };
 }
 
 function completeClusterSite($m: cluster.DeepPartial<cluster.ClusterSite>): cluster.ClusterSite {
@@ -3300,6 +3305,7 @@ function completeClusterSite($m: cluster.DeepPartial<cluster.ClusterSite>): clus
     uptimeMs: $m.uptimeMs ?? 0,
     wallMs: $m.wallMs ?? 0,
     nextKeyspaceId: $m.nextKeyspaceId ?? 0,
+    clusterTimeMs: $m.clusterTimeMs ?? undefined,
   };
 }
 
