@@ -11,6 +11,7 @@ test("simulations of collections with index builds, jobs, live queries and split
     "jobs that succeeded",
     "jobs that were not applied",
     "jobs that were cancelled",
+    "jobs that were cancelled after their start",
     "occurrences",
     "dead letters",
     "jumps of a client's clock",

@@ -10,6 +10,7 @@ import type { SimCluster } from "../cluster/sim-cluster.js";
 import { scanAll } from "../workloads/workload.js";
 import { Refusal } from "./actions.js";
 import { BackgroundTask, waitUntil } from "./background-task.js";
+import { CANCELLED, KeyCalls, Overlaps } from "./job-keys.js";
 import { SERIES, Series } from "./series.js";
 
 /**
@@ -17,6 +18,7 @@ import { SERIES, Series } from "./series.js";
  */
 interface Job {
   readonly name: string;
+  readonly key: string | undefined;
   /** The handler throws in the attempts up to this number. */
   readonly failures: number;
   readonly durationMs: number;
@@ -28,9 +30,6 @@ interface Job {
 }
 
 const RECEIPTS = "receipt/";
-const CANCELLED = `${RECEIPTS}cancelled/`;
-/** For each key, the ID and name of the latest job that was added with it. */
-const HOLDERS = "holder/";
 const KEYS = ["ada", "ada", "grace"];
 /** Transactions conflict on this key, so that some callbacks run again. */
 const LATEST_JOB = "latest job";
@@ -38,7 +37,10 @@ const LATEST_JOB = "latest job";
 const SETTINGS = { leaseMs: 1_500, backoffMs: [200] };
 /** A job of this length renews its lease. */
 const LONG_JOB_MS = 700;
+/** The hidden property of a client through which a queue reads the time. */
+const ORIGIN = Symbol.for("titan.origin");
 const WORKERS = 2;
+const MAX_CALLS_IN_ATTEMPTS = 6;
 const CLOCK_JUMPS_MS = [-3_600_000, -5_000, 5_000, 3_600_000];
 /** No fault sets a clock this far ahead. */
 const AFTER_ALL_CLOCKS_MS = 11 * 365 * 86_400_000;
@@ -49,9 +51,14 @@ export class Jobs {
   readonly #jobs = new Map<string, Job>();
   readonly #queues = new Map<TitanClient, Queue<string>>();
   readonly #workers: BackgroundTask<Queue<string>>[];
+  readonly #overlaps: Overlaps;
+  #callsInAttempts = 0;
+  /** The client whose queue follows its own clock, which is set far ahead to empty the queue. */
+  #hurried: SimClient | undefined;
 
   constructor(cluster: SimCluster) {
     this.#cluster = cluster;
+    this.#overlaps = new Overlaps(cluster);
     this.#workers = cluster.clients.slice(0, WORKERS).map((client) => this.#startWorker(client));
   }
 
@@ -85,34 +92,28 @@ export class Jobs {
     if (job) job.outcome = kind === "and throw" ? "not-applied" : result.outcome;
   }
 
-  /** Adds, replaces or cancels the job with a key, often at about the time when it starts. */
+  /** Adds, replaces or cancels the job with a key, often at about the time of an attempt. */
   async useKey(client: SimClient): Promise<void> {
     const { random } = client;
     const key = random.pick(KEYS);
     const kind = random.pick(["add", "add", "replace", "replace", "cancel"]);
-    const delayMs = random.pick([0, 100, 1_000, 3_000]);
+    const delayMs = random.pick([0, 0, 100, 1_000, 3_000]);
+    await this.#changeKey(client, key, kind, delayMs);
+  }
+
+  async #changeKey(client: SimClient, key: string, kind: string, delayMs: number): Promise<void> {
     let job: Job | undefined;
     const result = await client.call(`${kind} the job of ${key}`, async (sdk, options) => {
       const opened = await this.#open(sdk, options);
       await sdk.transaction(async (tx) => {
         if (job) job.outcome = "not-applied";
         job = undefined;
-        const queue = opened.in(tx);
-        const [holderId, holder] = (await tx.get(HOLDERS + key))?.split(" ") ?? [];
-        if (kind === "cancel") {
-          if (await queue.cancel(key)) tx.put(CANCELLED + holder, "");
-          return;
-        }
-        const added = this.#newJob(client, true);
+        const calls = new KeyCalls(tx, opened, key);
+        if (kind === "cancel") return calls.cancel();
+        const added = this.#newJob(client, true, key);
         added.outcome = "not-applied";
-        let id = await queue.add(added.name, { key, delayMs });
-        if (id === holderId) {
-          if (kind === "add") return;
-          id = await queue.add(added.name, { key, delayMs, replace: true });
-          tx.put(CANCELLED + holder, "");
-        }
+        if (!(await calls.add(added.name, delayMs, kind === "replace"))) return;
         tx.put(RECEIPTS + added.name, "");
-        tx.put(HOLDERS + key, `${id} ${added.name}`);
         added.outcome = "unknown";
         job = added;
       }, options);
@@ -120,7 +121,7 @@ export class Jobs {
     if (job) job.outcome = result.outcome;
   }
 
-  /** Due times and leases follow the clocks of clients, which the general faults rarely set. */
+  /** A queue must withstand a wrong clock of its client, which the general faults rarely set. */
   jumpClock({ name, random, process }: SimClient): void {
     const offsetMs = random.pick(CLOCK_JUMPS_MS);
     this.#cluster.world.note(name, `has its clock set to an offset of ${offsetMs} ms`);
@@ -140,7 +141,8 @@ export class Jobs {
     });
     for (const job of this.#jobs.values()) {
       const letter = letters.find((one) => one.job === job.name);
-      if (receipts.has(CANCELLED + job.name)) this.#checkCancelled(job, letter);
+      const begun = receipts.get(CANCELLED + job.name);
+      if (begun !== undefined) this.#checkCancelled(job, Number(begun), letter);
       else this.#checkJob(job, receipts.has(RECEIPTS + job.name), letter);
     }
     const prefix = `${this.#cluster.scenario.collections?.[0]}~queue`;
@@ -149,10 +151,17 @@ export class Jobs {
     if (left !== undefined) checker.fail("nothing is left behind", `${left[0]} remains`);
   }
 
-  #checkCancelled({ name, attempts }: Job, letter: DeadLetter<string> | undefined): void {
+  /** @param begun how many attempts the job had begun when it was cancelled */
+  #checkCancelled(
+    { name, attempts }: Job,
+    begun: number,
+    letter: DeadLetter<string> | undefined,
+  ): void {
     this.#cluster.count("collections: jobs that were cancelled");
-    if (attempts.size === 0 && letter === undefined) return;
-    this.#cluster.world.fail("no cancelled job starts", `the job ${name} reached a worker`);
+    if (begun > 0) this.#cluster.count("collections: jobs that were cancelled after their start");
+    if (Math.max(0, ...attempts) <= begun && letter === undefined) return;
+    const problem = `the job ${name} went on after ${begun} attempts`;
+    this.#cluster.world.fail("no cancelled job starts", problem);
   }
 
   #checkJob(job: Job, isReceiptStored: boolean, letter: DeadLetter<string> | undefined): void {
@@ -182,14 +191,14 @@ export class Jobs {
    * Waits for the queue to empty. An extra worker starts only if the existing ones cannot empty it.
    */
   async #drain(checker: SimClient): Promise<void> {
-    const { clients, time } = this.#cluster;
-    const mayBeDueMuchLater = clients.some(({ process }) => time.wasSet(process.machine));
-    const hasTimelyWorker = !mayBeDueMuchLater && this.#workers.some(({ isRunning }) => isRunning);
+    const areClocksSound = this.#areClocksSound();
+    const hasTimelyWorker = areClocksSound && this.#workers.some(({ isRunning }) => isRunning);
     await this.series.end(checker, hasTimelyWorker);
-    if (!hasTimelyWorker) {
+    if (!areClocksSound) {
+      this.#hurried = checker;
       checker.process.machine.wallOffsetMs = AFTER_ALL_CLOCKS_MS;
-      this.#workers.push(this.#startWorker(checker));
     }
+    if (!hasTimelyWorker) this.#workers.push(this.#startWorker(checker));
     const count = (): Promise<number> =>
       checker.retryUntilOk("count jobs", async (sdk) => (await this.#open(sdk)).count());
     if (!(await waitUntil(checker, async () => (await count()) === 0, LONG_JOB_MS)))
@@ -198,11 +207,19 @@ export class Jobs {
     checker.process.machine.wallOffsetMs = 0;
   }
 
-  #newJob(client: SimClient, hasReceipt: boolean): Job {
+  /** A queue withstands wrong clocks of clients, if the nodes tell their time and have it right. */
+  #areClocksSound(): boolean {
+    const { clients, nodes, scenario, time } = this.#cluster;
+    if (!clients.some(({ process }) => time.wasSet(process.machine))) return true;
+    return !scenario.isUpgrade && !nodes.some(({ machine }) => time.wasSet(machine));
+  }
+
+  #newJob(client: SimClient, hasReceipt: boolean, key?: string): Job {
     const job: Job = {
       name: client.unique(),
-      failures: client.random.pick([0, 0, 0, 1, Infinity]),
-      durationMs: client.random.pick([0, 0, LONG_JOB_MS]),
+      key,
+      failures: client.random.pick([0, 0, key === undefined ? 0 : 1, 1, Infinity]),
+      durationMs: client.random.pick([0, key === undefined ? 0 : LONG_JOB_MS, LONG_JOB_MS]),
       hasReceipt,
       attempts: new Set(),
       outcome: "unknown",
@@ -215,7 +232,8 @@ export class Jobs {
 
   #startWorker(client: SimClient): BackgroundTask<Queue<string>> {
     return new BackgroundTask(client, "the worker", {
-      open: (sdk, options) => this.#open(sdk, options),
+      open: (sdk, options) =>
+        this.#open(client === this.#hurried ? withOwnClock(sdk) : sdk, options),
       run: (queue, signal) =>
         queue.work((name, context) => this.#handle(client, name, context), {
           concurrency: client.random.pick([1, 3, 3]),
@@ -234,7 +252,14 @@ export class Jobs {
     this.#cluster.world.note(client.name, `runs ${text}`);
     if (job.attempts.has(attempt)) client.fail("true attempts", `${text} runs twice`);
     job.attempts.add(attempt);
+    const { key } = job;
+    const end = key && this.#overlaps.start(key, name, this.#areClocksSound());
+    // Few calls of the other clients happen to fall into an attempt.
+    if (key !== undefined && this.#callsInAttempts++ < MAX_CALLS_IN_ATTEMPTS) {
+      await this.#changeKey(client, key, client.random.pick(["add", "replace", "cancel"]), 0);
+    }
     await client.sleep(job.durationMs);
+    if (end) end();
     if (signal.aborted) this.#cluster.count("collections: jobs that lost their lease");
     // Some handlers ignore their signal, and succeed late.
     if (attempt <= job.failures || (signal.aborted && client.random.chance(0.7)))
@@ -252,4 +277,14 @@ export class Jobs {
     this.#queues.set(sdk, queue);
     return queue;
   }
+}
+
+/** Returns a client on which a queue cannot read the cluster's time. */
+function withOwnClock(sdk: TitanClient): TitanClient {
+  const view = (options: object): object => {
+    const viewed = sdk.view(options);
+    const origin = { ...Reflect.get(viewed, ORIGIN), readClocks: undefined };
+    return Object.create(viewed, { [ORIGIN]: { value: origin } });
+  };
+  return Object.create(sdk, { view: { value: view } });
 }

@@ -70,8 +70,27 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = inPart("collections", [
   {
     name: "cancelled-job-starts",
     file: `${QUEUE}/keyed-jobs.ts`,
-    before: "if (use.isWaiting) tx.delete(use.jobKey);",
+    before: "tx.delete(unstarted.jobKey);",
     after: "",
+  },
+  {
+    name: "cancelled-job-is-retried",
+    file: `${QUEUE}/key-hold.ts`,
+    before: "if (own.isCancelled && !isRenewal && to.length > 0) to = [];",
+    after: "if (own.isCancelled && !isRenewal && to.length > 1) to = [];",
+  },
+  {
+    name: "jobs-of-one-key-run-at-once",
+    file: `${QUEUE}/key-hold.ts`,
+    before: "if (!earlier || !job || !(await store.has(started.jobKey))) return claim.to;",
+    after: 'if (earlier?.state !== "waiting" || !job) return claim.to;',
+  },
+  {
+    name: "queue-follows-a-wrong-clock",
+    file: `${QUEUE}/cluster-time.ts`,
+    before: "if (this.#reading === undefined) return wallMs;",
+    after: "if (wallMs > 0 || this.#reading === undefined) return wallMs;",
+    appliesTo: hasClockJump,
   },
   {
     name: "occurrence-is-added-twice",

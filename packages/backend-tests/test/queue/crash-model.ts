@@ -1,7 +1,7 @@
 /**
  * Producers store a record and its job in one transaction, while workers are killed, responses are lost
- * and the backend crashes. Some jobs have a key, and replace another or are cancelled. A schedule runs
- * throughout. In the end, the records tell which jobs must have run. The seed decides the jobs and the
+ * and the backend crashes. Some jobs have a key, and replace another, are cancelled or get a successor. A
+ * schedule runs throughout. In the end, the records tell which jobs must have run. The seed decides the jobs and the
  * faults, but not how real timers and sockets interleave them.
  */
 import assert from "node:assert/strict";
@@ -29,7 +29,10 @@ const KINDS = [
   "slow",
   "cancelled",
   "replaces",
+  "cancels itself",
+  "adds a successor",
 ] as const;
+const KEYED_KINDS = ["cancelled", "replaces", "cancels itself", "adds a successor"];
 const SCHEDULED: Job = { number: -1, kind: "plain" };
 const REPLACED: Job = { number: -2, kind: "plain" };
 const CANCELLED = "cancelled";
@@ -39,6 +42,8 @@ const KILLED = Object.assign(new Error("the worker was killed"), { code: "CLIENT
 interface Job {
   readonly number: number;
   readonly kind: (typeof KINDS)[number];
+  /** The number of the job that has added this one with its own key. */
+  readonly follows?: number;
 }
 
 export class CrashModel {
@@ -52,6 +57,12 @@ export class CrashModel {
   readonly #occurrences = new Map<string, number>();
   readonly #startedIds = new Set<unknown>();
   readonly #acknowledged = new Set<number>();
+  /** How many attempts each job had begun when it was cancelled during one. */
+  readonly #lastAttempts = new Map<number, number>();
+  /** For each running attempt that has added a successor, whether a successor has started since. */
+  readonly #predecessors = new Set<{ readonly number: number; isOvertaken: boolean }>();
+  /** The attempts beside which a successor started, and which never learned of a lost lease. */
+  readonly #overtaken: { number: number; attempt: number }[] = [];
   #db: Db;
   #recovery: Promise<void> | undefined;
   #kills = 0;
@@ -102,7 +113,7 @@ export class CrashModel {
     const queue = await this.#open<Job>(db, "q", OPTIONS);
     const record = `record/${job.number}`;
     const replace = job.kind === "replaces";
-    const key = replace || job.kind === "cancelled" || job.number % 2 === 0 ? record : undefined;
+    const key = KEYED_KINDS.includes(job.kind) || job.number % 2 === 0 ? record : undefined;
     if (replace) await queue.add(REPLACED, { key, delayMs: 200 });
     await db.transaction(async (tx) => {
       // This finds the job above, or adds another if that has started.
@@ -149,11 +160,41 @@ export class CrashModel {
     if (occurrence !== undefined) return void this.#occurrences.set(id, occurrence.getTime());
     this.#startedIds.add(id);
     this.#attempts.push({ ...job, attempt });
+    for (const earlier of this.#predecessors)
+      earlier.isOvertaken ||= earlier.number === job.follows;
+    if (job.kind === "cancels itself") await this.#cancelAndFail(job.number);
+    if (job.kind === "adds a successor") await this.#runBeforeSuccessor(job.number, context, life);
     await sleep(job.kind === "slow" ? OPTIONS.leaseMs / 2 : this.#random.nextInt(5));
     life.isOver ||= job.kind === "kills" && attempt === 1;
     const fails = job.kind === "fails" || (job.kind === "fails once" && attempt === 1);
     if (life.isOver || fails) throw new Error("failed");
     this.#succeeded.add(job.number);
+  }
+
+  async #cancelAndFail(number: number): Promise<never> {
+    const queue = await this.#open<Job>(this.#db, "q", OPTIONS);
+    const key = `record/${number}`;
+    // Even if the call fails, the job may have been cancelled.
+    if (!this.#lastAttempts.has(number)) this.#lastAttempts.set(number, Infinity);
+    await queue.cancel(key);
+    const begun = (await queue.get(key))?.attempts ?? Infinity;
+    this.#lastAttempts.set(number, Math.min(begun, this.#lastAttempts.get(number) ?? begun));
+    throw new Error("failed");
+  }
+
+  async #runBeforeSuccessor(number: number, context: JobContext, life: { isOver: boolean }) {
+    const queue = await this.#open<Job>(this.#db, "q", OPTIONS);
+    const run = { number, isOvertaken: false };
+    this.#predecessors.add(run);
+    try {
+      await queue.add({ number: -3, kind: "plain", follows: number }, { key: `record/${number}` });
+      await sleep(OPTIONS.leaseMs / 2);
+    } finally {
+      this.#predecessors.delete(run);
+    }
+    if (run.isOvertaken && !life.isOver && !context.signal.aborted) {
+      this.#overtaken.push({ number, attempt: context.attempt });
+    }
   }
 
   async #check(queue: Queue<Job>, records: readonly unknown[]): Promise<void> {
@@ -163,12 +204,21 @@ export class CrashModel {
       const dead = letters.filter(({ job }) => job?.number === number);
       if (record === CANCELLED) {
         assert.ok(attempts.length + dead.length === 0, `no cancelled job starts: ${number}`);
+      } else if (this.#lastAttempts.has(number)) {
+        const isStopped = Math.max(...attempts) <= (this.#lastAttempts.get(number) as number);
+        assert.ok(isStopped, `no cancelled job is retried: ${number}`);
       } else if (record === undefined && !this.#acknowledged.has(number)) {
         assert.ok(attempts.length + dead.length === 0, `no job runs after a rollback: ${number}`);
       } else {
         assert.ok(this.#succeeded.has(number) || dead.length > 0, `no job is lost: ${number}`);
       }
       assert.ok(!this.#startedIds.has(record), `no replaced job starts: ${number}`);
+      // A later attempt or a dead letter shows that the lease was lost after all.
+      const last = dead.length > 0 ? Infinity : Math.max(...attempts);
+      const isOvertaken = this.#overtaken.some(
+        (run) => run.number === number && run.attempt === last,
+      );
+      assert.ok(!isOvertaken, `one job of a key runs at a time: ${number}`);
       const isSingle = new Set(attempts).size === attempts.length && dead.length <= 1;
       assert.ok(isSingle, `no job is duplicated: ${number}`);
     }

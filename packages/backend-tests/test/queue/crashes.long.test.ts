@@ -29,9 +29,21 @@ const PLANTED_BUGS = [
   },
   {
     name: "a cancellation only frees the key",
-    before: "if (use.isWaiting) tx.delete(use.jobKey);",
-    after: "",
+    before: "if (unstarted !== void 0) removeHolder(context, tx, key, unstarted);",
+    after: "if (unstarted !== void 0) tx.delete(context.keys.pointerKey(key));",
     breaks: "no cancelled job starts",
+  },
+  {
+    name: "a job that is cancelled during an attempt is retried",
+    before: "if (own.isCancelled && !isRenewal && to.length > 0) to = [];",
+    after: "if (false);",
+    breaks: "no cancelled job is retried",
+  },
+  {
+    name: "a successor does not wait for a running job",
+    before: "to = await this.#behind(started, move);",
+    after: ";",
+    breaks: "one job of a key runs at a time",
   },
 ];
 

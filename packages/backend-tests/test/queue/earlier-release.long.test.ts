@@ -7,6 +7,7 @@ import { buildRelease, canBuildRelease } from "../../../../test/released/build-r
 import {
   all,
   drain,
+  gate,
   intercepted,
   manualStore,
   range,
@@ -57,6 +58,83 @@ describe.runIf(canBuildRelease(RELEASE))("beside release 0.8.0", () => {
       expect(new Set(jobs)).toEqual(new Set([0, "replaced", ...range(20).slice(3)]));
       expect(await all(db.keys())).toEqual(["q~queue{q}#format"]);
     }
+  });
+
+  test("a job that 0.8.0 has stored keeps its key through a retry", async () => {
+    const { old, queue, advance } = await setUp();
+    const id = await old.add("job", { key: "k" });
+    startWorker(queue, () => Promise.reject(new Error("failed")));
+    await advance(0);
+    expect(await queue.get("k")).toMatchObject({ id, state: "retrying", attempts: 1 });
+    expect([await queue.cancel("k"), await queue.count()]).toEqual([true, 0]);
+  });
+
+  test("the jobs that an old worker has started are listed, and can be removed", async () => {
+    const { old, queue, advance } = await setUp();
+    const [id] = [await old.add("fails"), await old.add("runs", { key: "k" })];
+    const handler = (job: unknown) =>
+      job === "runs" ? gate().opened : Promise.reject(new Error());
+    startWorker(old, handler, { concurrency: 2 });
+    await advance(0);
+    expect((await all(queue.jobs())).map(({ state }) => state)).toEqual(["retrying", "running"]);
+    expect(await queue.remove(id)).toBe(true);
+  });
+
+  test("an old worker runs a retry and its blocked successor, and the key is free afterwards", async () => {
+    const { db, old, queue, advance } = await setUp();
+    await queue.add("first", { key: "k" });
+    const attempt = gate();
+    const failing = () => attempt.opened.then(() => Promise.reject(new Error("failed")));
+    const worker = startWorker(queue, failing, { concurrency: 2 });
+    await advance(0);
+    // An old producer must not take the running job for one that waits.
+    await old.add("second", { key: "k" });
+    await advance(0);
+    attempt.open();
+    await worker.stop();
+    expect((await all(queue.jobs())).map(({ state }) => state)).toEqual(["retrying", "blocked"]);
+    const oldWorker = startWorker(old);
+    await advance(MINUTE_MS, 5_000);
+    await oldWorker.stop();
+    expect([oldWorker.jobs(), oldWorker.errors]).toEqual([["first", "second"], []]);
+    expect(await queue.get("k")).toBeUndefined();
+    startWorker(queue);
+    await advance(0);
+    expect(await all(db.keys())).toEqual(["q~queue{q}#format"]);
+  });
+
+  test("old and new workers lose none of the jobs that share a few keys", async () => {
+    const { db, old, queue, advance } = await setUp();
+    const succeeded = new Set<string>();
+    const handler = async (job: unknown, { id, attempt }: { id: string; attempt: number }) => {
+      await new Promise(setImmediate);
+      if (attempt <= Number(job) % 3) throw new Error("failed");
+      succeeded.add(id);
+    };
+    const workers = [old, queue, old, queue].map((one) => startWorker(one, handler));
+    const ids = new Set<string>();
+    for (const job of range(200)) {
+      ids.add(await (job % 4 ? queue : old).add(job, { key: `k${job % 5}` }));
+      if (job % 7 === 0) await advance(700);
+    }
+    await advance(3 * MINUTE_MS, 5_000);
+    expect([succeeded, workers.every(({ runs }) => runs.length > 0)]).toEqual([ids, true]);
+    expect(await all(db.keys())).toEqual(["q~queue{q}#format"]);
+  });
+
+  test("a stored schedule keeps running, although schedule() now refuses its timing", async () => {
+    const { db, old, queue, advance } = await setUp();
+    const timing = { cron: "0 * * * ? *", timeZone: "BST" };
+    await old.schedule("s", "job", timing);
+    await expect(queue.schedule("s", "job", timing)).rejects.toThrow(RangeError);
+    const worker = startWorker(queue);
+    await advance(2 * MINUTE_MS, MINUTE_MS);
+    expect([worker.jobs(), worker.errors, await queue.cancel("s")]).toEqual([
+      ["job", "job"],
+      [],
+      true,
+    ]);
+    expect(await all(db.keys())).toEqual(["q~queue{q}#format"]);
   });
 
   test("each occurrence of a schedule runs once, whichever releases work", async () => {

@@ -36,11 +36,12 @@ export interface AddOptions extends RecordOptions {
   /** The time from this call until the job is due, up to ten years. Less than 0 means 0. @default 0 */
   readonly delayMs?: number | undefined;
   /**
-   * Names the job until it starts, for `cancel` and `replace`. While a job with this key waits, `add`
-   * adds nothing and returns the ID of that job.
+   * Names the job until it succeeds or becomes a dead letter. While a job with this key waits, for
+   * its start or a retry, `add` adds nothing and returns the ID of that job. During an attempt, it
+   * adds one successor, which waits until that job has ended.
    */
   readonly key?: string | undefined;
-  /** Deletes the waiting job with this `key`, if any, and adds this one with a new ID. @default false */
+  /** Cancels the jobs with this `key`, if any, and adds this one with a new ID. @default false */
   readonly replace?: boolean | undefined;
 }
 
@@ -93,6 +94,55 @@ export interface WorkOptions {
    * and not for a failed call of the store. @default a warning for the first error of each kind
    */
   readonly onError?: ((error: unknown, job?: Omit<JobContext, "signal">) => unknown) | undefined;
+}
+
+/**
+ * - `due`: it waits for a worker, for its first attempt or a later one.
+ * - `delayed`: it waits for the time of its first attempt.
+ * - `retrying`: it waits for the end of the pause after a failed attempt.
+ * - `blocked`: it waits for the end of the earlier job of its key.
+ * - `running`: a worker has a lease on it.
+ */
+export type JobState = "due" | "delayed" | "retrying" | "blocked" | "running";
+
+/** A job that has neither succeeded nor become a dead letter. */
+export interface QueuedJob<T> {
+  readonly id: string;
+  readonly key: string | undefined;
+  readonly state: JobState;
+  /** From when a worker may take the job. For a running job, that is the end of its lease. */
+  readonly dueAt: Date;
+  /** How many attempts have begun. */
+  readonly attempts: number;
+  /** It is `undefined` if the job does not fit this program's schema. */
+  readonly job: T | undefined;
+  /** The job as it is stored. */
+  readonly json: string;
+  /** Pass it as `after` to list the jobs that follow. */
+  readonly cursor: string;
+}
+
+export interface ListOptions extends CallOptions {
+  /** The most items to read, at least 1. @default all */
+  readonly limit?: number | undefined;
+  /** Continues after a job's `cursor`, a dead letter's `id` or a schedule's `key`. */
+  readonly after?: string | undefined;
+}
+
+export interface JobListOptions extends ListOptions {
+  /** Lists only these jobs. For any state but `due`, the keys of the other later jobs are read too. */
+  readonly state?: JobState | undefined;
+}
+
+export interface RemoveOptions extends RecordOptions {
+  /** The job's due time, as it was listed. It saves the search for a job that has not moved since. */
+  readonly dueAt?: Date | undefined;
+}
+
+/** `timeoutMs` applies to each step. */
+export interface RetryAllOptions extends RecordOptions {
+  /** Is called after each step, with the number of dead letters that have been retried so far. */
+  readonly onProgress?: ((retried: number) => void) | undefined;
 }
 
 /** A job that has failed all its attempts. */
@@ -153,11 +203,32 @@ export interface Queue<T = unknown, W = T> {
   /** Counts the jobs that are due, delayed or running. It leaves out dead letters. */
   count(options?: CallOptions): Promise<number>;
 
+  /** Finds the job with this key. Of a job and its successor, it returns the successor. */
+  get(key: string, options?: CallOptions): Promise<QueuedJob<T> | undefined>;
+
+  /**
+   * Lists the jobs, in the order of their due times. One that moves meanwhile, as when it starts, may
+   * be listed twice or not at all.
+   */
+  jobs(options?: JobListOptions): AsyncIterableIterator<QueuedJob<T>>;
+
+  /**
+   * Deletes a job that waits. Returns false if none has this ID, or if it is running. It searches
+   * the keys of the jobs, so give a `key` to a job that your program may have to cancel.
+   */
+  remove(id: string, options?: RemoveOptions): Promise<boolean>;
+
   /** Lists the dead letters, in the order in which their jobs were added. */
-  deadLetters(options?: CallOptions): AsyncIterableIterator<DeadLetter<T>>;
+  deadLetters(options?: ListOptions): AsyncIterableIterator<DeadLetter<T>>;
 
   /** Makes a dead letter due now, with all its attempts. Returns false if none has this ID. */
   retry(id: string, options?: RecordOptions): Promise<boolean>;
+
+  /**
+   * Retries each dead letter once, in several steps, and returns their number.
+   * @throws CollectionError `COLLECTION_PARTLY_WRITTEN` if it fails after some were retried
+   */
+  retryAll(options?: RetryAllOptions): Promise<number>;
 
   /** Shows whether the workers keep up. It reads no values, and its time grows with the number of jobs. */
   stats(options?: CallOptions): Promise<QueueStats>;
@@ -166,8 +237,8 @@ export interface Queue<T = unknown, W = T> {
   discard(id: string, options?: RecordOptions): Promise<boolean>;
 
   /**
-   * Deletes the waiting job or the schedule that has this key. Returns false if there is none, as when
-   * the job has started. Jobs that a schedule has already added remain.
+   * Deletes the waiting job or the schedule that has this key, and returns whether there was one. A
+   * running job finishes its attempt, and gets no further one. Jobs that a schedule has added remain.
    */
   cancel(key: string, options?: RecordOptions): Promise<boolean>;
 
@@ -180,7 +251,7 @@ export interface Queue<T = unknown, W = T> {
   schedule(key: string, job: Written<W, T>, options: ScheduleOptions): Promise<void>;
 
   /** Lists the schedules, in the order of their keys. */
-  schedules(options?: CallOptions): AsyncIterableIterator<Schedule<T>>;
+  schedules(options?: ListOptions): AsyncIterableIterator<Schedule<T>>;
 }
 
 /** @deprecated Use {@link Queue}. */

@@ -1,6 +1,10 @@
-/** Computes the occurrences of a cron expression with `croner`, which is loaded at the first use. */
-import { attempt } from "@titan/kv-common";
+/**
+ * Computes the occurrences of a cron expression. `croner`, which is loaded at the first use, finds the
+ * local times. They are placed in the zone here, since its own search tries every skipped second.
+ */
 import type { Cron, CronPattern } from "croner";
+import { wrongExpression, wrongZone } from "./cron-rules.js";
+import { TimeZone } from "./time-zone.js";
 
 interface Croner {
   readonly Cron: typeof Cron;
@@ -21,6 +25,8 @@ export type NextAfter = (timeMs: number) => number;
  */
 const RULES = { mode: "5-or-6-parts", fixedTimeRule: "no-wildcard" } as const;
 const DAY_MS = 86_400_000;
+/** A local time that a clock change skips takes a few steps, so this covers decades of them. */
+const MAX_SEARCH_STEPS = 200;
 
 let croner: Croner | undefined;
 
@@ -41,54 +47,62 @@ export async function loadCroner(): Promise<Croner> {
 /** @throws RangeError for a wrong expression or zone. The result throws it if no occurrence follows. */
 export async function parseTiming({ cron, timeZone }: Timing): Promise<NextAfter> {
   const library = await loadCroner();
-  const zone = attempt(
-    () => new Intl.DateTimeFormat("en", { timeZone, timeZoneName: "longOffset" }),
-  );
-  if (zone === undefined) {
-    const given = JSON.stringify(timeZone);
-    throw new RangeError(`timeZone must be a name such as "Europe/Berlin", not ${given}`);
-  }
-  const refusal = (reason: string): RangeError =>
-    new RangeError(`the cron expression ${JSON.stringify(cron)} ${reason}`);
-  // Croner would take it for a single date.
-  if (cron.includes(":")) throw refusal('must have five or six fields, as in "30 2 * * *"');
-  let dates: Cron;
+  const zone = TimeZone.named(timeZone);
+  if (zone === undefined) throw wrongZone(timeZone);
+  let localTimes: Cron;
   try {
-    dates = new library.Cron(cron, { ...RULES, timezone: timeZone });
+    localTimes = new library.Cron(cron, { ...RULES, utcOffset: 0 });
   } catch (error) {
-    throw refusal(`is not valid: ${(error as Error).message.replace(/^CronPattern: /, "")}`);
+    throw wrongExpression(cron, describeSyntaxError(error));
   }
   const { isFixedTime } = new library.CronPattern(cron, undefined, RULES);
-  const localTimes = isFixedTime ? new library.Cron(cron, { ...RULES, utcOffset: 0 }) : undefined;
+  const nextLocal: NextAfter = (localMs) =>
+    localTimes.nextRun(new Date(localMs))?.getTime() ?? Infinity;
   return (timeMs) => {
-    const next = dates.nextRun(new Date(timeMs));
-    if (next === null) throw refusal("never occurs");
-    // Croner moves a skipped time of day to the end of the gap, but not if that is on the next day.
-    const local = localTimes?.nextRun(new Date(timeMs + offsetMs(zone, timeMs)));
-    const movedMs = local ? endOfGap(zone, local.getTime()) : undefined;
-    return movedMs !== undefined && movedMs > timeMs ? movedMs : next.getTime();
+    const nextMs = search(zone, nextLocal, isFixedTime, Math.floor(timeMs));
+    if (nextMs === undefined) throw wrongExpression(cron, "never occurs");
+    return nextMs;
   };
 }
 
 /**
- * @param localMs a local date and time, expressed as if the zone were UTC
- * @returns the instant of the clock change that skips it, if there is one
+ * @param nextLocal takes and returns local times, expressed as if the zone were UTC
+ * @param isFixedTime whether a skipped time occurs at the end of the gap, and a repeated one only once
  */
-function endOfGap(zone: Intl.DateTimeFormat, localMs: number): number | undefined {
-  const oldOffsetMs = offsetMs(zone, localMs - DAY_MS);
-  const hasChanged = (timeMs: number): boolean => offsetMs(zone, timeMs) !== oldOffsetMs;
-  let beforeMs = localMs - offsetMs(zone, localMs + DAY_MS);
-  let afterMs = localMs - oldOffsetMs;
-  if (beforeMs >= afterMs || hasChanged(beforeMs) || !hasChanged(afterMs)) return undefined;
-  while (afterMs - beforeMs > 1) {
-    const middleMs = Math.floor((beforeMs + afterMs) / 2);
-    if (hasChanged(middleMs)) afterMs = middleMs;
-    else beforeMs = middleMs;
+function search(
+  zone: TimeZone,
+  nextLocal: NextAfter,
+  isFixedTime: boolean,
+  afterMs: number,
+): number | undefined {
+  // Invariant: nothing occurs after `afterMs` and before `fromMs`.
+  for (let fromMs = afterMs + 1, step = 0; step < MAX_SEARCH_STEPS; step++) {
+    const offsetMs = zone.offsetMs(fromMs);
+    let passedMs = fromMs - 1 + offsetMs;
+    const changedMs = isFixedTime ? zone.changeBetween(fromMs - DAY_MS, fromMs) : undefined;
+    if (changedMs !== undefined) {
+      const beforeChangeMs = changedMs - 1 + zone.offsetMs(changedMs - 1);
+      if (changedMs === fromMs && nextLocal(beforeChangeMs) <= passedMs) return changedMs;
+      passedMs = Math.max(passedMs, beforeChangeMs);
+    }
+    const nextMs = nextLocal(passedMs) - offsetMs;
+    if (nextMs === Infinity) return undefined;
+    const horizonMs = Math.min(nextMs, fromMs + DAY_MS);
+    const changeMs = zone.changeBetween(fromMs, horizonMs);
+    if (changeMs === undefined && nextMs === horizonMs) return nextMs;
+    // No clock change moves a time by a day.
+    fromMs = changeMs ?? Math.max(horizonMs, nextMs - DAY_MS);
   }
-  return afterMs;
+  return undefined;
 }
 
-function offsetMs(zone: Intl.DateTimeFormat, timeMs: number): number {
-  const [, sign, hours = 0, minutes = 0] = /GMT(.)(\d\d):(\d\d)/.exec(zone.format(timeMs)) ?? [];
-  return (sign === "+" ? 1 : -1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
+/** Croner's messages count the fields from the seconds, even if the expression has none. */
+function describeSyntaxError(error: unknown): string {
+  const { field, value, message } = error as Error & { field?: string; value?: string };
+  const reason = message
+    .replace(/^CronPattern: (Syntax error, )?/, "")
+    .replace(/^configuration entry \S+ \S+/, "it")
+    .replaceAll("dayOfWeek", "weekday");
+  if (field === undefined) return `is not valid: ${reason}`;
+  return `is not valid in its ${field.replace("dayOfWeek", "weekday")}, ${JSON.stringify(value)}: ${reason}`;
 }

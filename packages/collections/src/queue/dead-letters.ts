@@ -2,27 +2,39 @@
  * Lists, corrects and removes dead letters, which are the jobs that have failed all their attempts.
  */
 import { attempt, type CallOptions, type Key, type Transaction } from "@titan/kv-common";
-import type { DeadLetter } from "./api.js";
+import { CollectionError } from "../model/errors.js";
+import type { DeadLetter, ListOptions } from "./api.js";
 import { UNFINISHED } from "./attempts.js";
-import type { QueueContext } from "./queue-context.js";
+import type { ByteTransaction, QueueContext } from "./queue-context.js";
 import { ERROR_SUFFIX, JOB_ID, toText } from "./queue-keys.js";
 
 const NO_ERROR = "the store had no room for the error";
+/** The bounds of a transaction that retries several dead letters. */
+const BATCH_LETTERS = 64;
+const BATCH_BYTES = 256 * 1024;
 
 export async function* listDeadLetters(
   { store, keys, codec }: QueueContext,
-  options: CallOptions | undefined,
+  { limit, after, ...call }: ListOptions,
 ): AsyncIterableIterator<DeadLetter<unknown>> {
+  if (after !== undefined && !JOB_ID.test(after)) {
+    throw new CollectionError("COLLECTION_WRONG_CURSOR", "after must be the ID of a dead letter");
+  }
   // A dead letter's error is stored in a separate key that follows it, so each letter is yielded
   // only when the next one begins.
   let letter: DeadLetter<unknown> | undefined;
   let errorKey = "";
-  const range = { ...options, prefix: keys.deadPrefix, consistent: false } as const;
+  let left = limit ?? Infinity;
+  const prefix = keys.deadPrefix;
+  // "$" follows "#", so this bound is past both keys of the letter.
+  const gt = after === undefined ? prefix : `${prefix}${after}$`;
+  const range = { ...call, prefix, gt, limit: limit && 2 * limit, consistent: false } as const;
   for await (const { key, value } of store.entries(range)) {
     if (letter && toText(key) === errorKey) letter = { ...letter, error: toText(value) };
     const fields = keys.parseDead(key);
     if (fields === undefined) continue;
     if (letter) yield letter;
+    if (left-- === 0) return;
     errorKey = toText(key) + ERROR_SUFFIX;
     letter = {
       id: fields.id,
@@ -50,6 +62,56 @@ export async function removeDeadLetter(
     return value;
   }
   return undefined;
+}
+
+/**
+ * Yields the keys of the dead letters in batches. It passes each ID once, so retrying all of them
+ * ends even while workers fail them again.
+ */
+export async function* deadLetterBatches(
+  { store, keys }: QueueContext,
+  call: CallOptions,
+): AsyncIterableIterator<string[]> {
+  let lastId = "";
+  let batch: string[] = [];
+  let bytes = 0;
+  const range = { ...call, prefix: keys.deadPrefix, consistent: false } as const;
+  for await (const { key, value } of store.entries(range)) {
+    const id = keys.parseDead(key)?.id;
+    if (id === undefined || id === lastId) continue;
+    lastId = id;
+    if (
+      batch.length === BATCH_LETTERS ||
+      (batch.length > 0 && bytes + value.length > BATCH_BYTES)
+    ) {
+      yield batch;
+      batch = [];
+      bytes = 0;
+    }
+    batch.push(toText(key));
+    bytes += value.length;
+  }
+  if (batch.length > 0) yield batch;
+}
+
+/** Makes the dead letters with these keys due. @returns how many still existed */
+export async function retryDeadLetters(
+  { keys }: QueueContext,
+  tx: ByteTransaction,
+  deadKeys: readonly string[],
+): Promise<number> {
+  const values = await tx.getMany(deadKeys);
+  let count = 0;
+  for (const [at, key] of deadKeys.entries()) {
+    const value = values[at];
+    const id = keys.parseDead(key)?.id;
+    if (value === undefined || id === undefined) continue;
+    tx.delete(key);
+    tx.delete(key + ERROR_SUFFIX);
+    tx.put(keys.newJobKey(id, 0, 0), value);
+    count += 1;
+  }
+  return count;
 }
 
 /** Deletes the dead letter, if any, of a job that has succeeded after it lost its lease. */

@@ -41,18 +41,15 @@ export interface Timeline {
   readonly prefix: string;
   /** @returns undefined for a key that no queue wrote, which is due at once */
   dueMsOf(key: Uint8Array): number | undefined;
-  /**
-   * Is called before each sleep. That sleep is short if this returns true, a key is written, or the
-   * clock is set back.
-   */
-  review?(): Promise<boolean>;
+  /** Is called at intervals during a sleep. @returns whether to end it */
+  interrupts?(): boolean;
   readonly notices?: Notices;
 }
 
 /**
  * Keys that sort just before those of a timeline. The calls that look for due keys also find these,
  * so a queue that has none pays nothing for them. A worker whose grants cover only the timeline
- * does without them.
+ * reports that, and does without them.
  */
 export interface Notices {
   /** The common prefix of the notices and the timeline. */
@@ -60,6 +57,7 @@ export interface Notices {
   /** The last notice. Takes include it until it has been seen, so that a busy worker finds it too. */
   readonly flag: string;
   onFlag(): void;
+  onDenial(error: unknown): void;
   /** Is called with the first notice before a sleep. @returns whether to look again at once */
   onIdle(first: string): Promise<boolean>;
 }
@@ -68,11 +66,11 @@ export class DueKeys {
   readonly #timeline: Timeline;
   #notices: Notices | undefined;
   #unseenFlag: string | undefined;
+  /** A denial of the notices is reported once a take shows that the timeline itself is allowed. */
+  #reportDenial: (() => void) | undefined;
   #isReadingFlag = false;
   /** What the latest take has found. It is undefined during a take, and after one that found nothing. */
   #taken: object | undefined;
-  /** The last review holds while the clock shows at least this time. */
-  #reviewedAtMs = Number.NEGATIVE_INFINITY;
   readonly #context: QueueContext;
   readonly #stopping: AbortSignal;
   readonly #holdMs: number;
@@ -108,6 +106,8 @@ export class DueKeys {
       return entries;
     } catch (error) {
       if (this.#notices === undefined || !isDenial(error)) throw error;
+      const notices = this.#notices;
+      this.#reportDenial = () => notices.onDenial(error);
       this.#notices = undefined;
       this.#unseenFlag = undefined;
       return [];
@@ -120,12 +120,15 @@ export class DueKeys {
   }
 
   async #takeOrSleep(limit: number): Promise<StoredEntry<Uint8Array, Uint8Array>[]> {
-    const { store, keys } = this.#context;
+    const { store, keys, clusterTime } = this.#context;
+    if (clusterTime !== undefined) await clusterTime.update({ signal: this.#stopping });
     const bound = keys.dueBound(this.#timeline.prefix);
     this.#nextDueMs = Number.POSITIVE_INFINITY;
     const gte = this.#unseenFlag ?? this.#timeline.prefix;
     const range = { prefix: this.#prefix, gte, lt: bound, limit };
     const entries = await store.take({ ...range, holdMs: this.#holdMs, signal: this.#stopping });
+    this.#reportDenial?.();
+    this.#reportDenial = undefined;
     if (this.#noticeFlag(entries[0]?.key)) return entries.slice(1);
     if (entries.length > 0 || this.#stopping.aborted) return entries;
     this.#unneededChanges = 0;
@@ -133,7 +136,6 @@ export class DueKeys {
       await this.#startWatch();
     } else {
       await this.#readNextDue(bound);
-      await this.#review();
       await this.#sleep();
     }
     return [];
@@ -159,12 +161,6 @@ export class DueKeys {
       const dueMs = this.#timeline.dueMsOf(key);
       if (dueMs !== undefined) return this.#expect(dueMs);
     }
-  }
-
-  async #review(): Promise<void> {
-    if (this.#timeline.review === undefined) return;
-    this.#reviewedAtMs = this.#context.clock.wallMs();
-    if (await this.#timeline.review()) this.#reviewedAtMs = Number.POSITIVE_INFINITY;
   }
 
   /** It ends when the worker is idle, and its timer does not keep the process alive. */
@@ -219,7 +215,7 @@ export class DueKeys {
       const leftMs = Math.ceil(this.#nextDueMs - clock.wallMs());
       if (leftMs <= 0) break;
       await waitFor(clock, Math.min(leftMs, MAX_SLEEP_MS), undefined, listen, true);
-      if (this.#timeline.review !== undefined && clock.wallMs() < this.#reviewedAtMs) break;
+      if (this.#timeline.interrupts?.() === true) break;
     }
     this.#wake = undefined;
   }
@@ -254,7 +250,6 @@ export class DueKeys {
       for await (const event of watch) {
         if (event.type !== "put" || this.#noticeFlag(event.key)) continue;
         if (!toText(event.key).startsWith(this.#timeline.prefix)) continue;
-        this.#reviewedAtMs = Number.POSITIVE_INFINITY;
         this.#expect(this.#timeline.dueMsOf(event.key) ?? 0);
         if (this.#wake === undefined && ++this.#unneededChanges > MAX_UNNEEDED_CHANGES) break;
       }

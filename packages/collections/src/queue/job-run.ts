@@ -20,6 +20,7 @@ import {
   shorten,
 } from "./failures.js";
 import type { IsolatedRun } from "./isolation.js";
+import type { KeyHold } from "./key-hold.js";
 import type { Move } from "./moves.js";
 import type { QueueContext } from "./queue-context.js";
 import { ERROR_SUFFIX, type JobStatus, occurrenceOf, toBytes, toText } from "./queue-keys.js";
@@ -51,8 +52,9 @@ export class JobRun implements IsolatedRun {
   readonly #interrupted: JobStatus;
   readonly #lost = new AbortController();
   #key: Key;
-  /** What the first move deletes besides the job's key. Afterwards, they may be another job's. */
-  #releases: readonly string[];
+  /** It is undefined for a job that has no key. */
+  readonly #hold: KeyHold | undefined;
+  #isClaimed = false;
   /** The key of a claim or renewal whose outcome may not be known yet. */
   #nextKey: string | undefined;
   /** The monotonic time from which the lease counts. */
@@ -65,15 +67,15 @@ export class JobRun implements IsolatedRun {
   #hasHandled = false;
   #wakeRenewals: (() => void) | undefined;
 
-  /** @param labels the result of `readLabels` */
+  /** @param holds the result of `readHolds` */
   constructor(
     context: QueueContext,
     owner: RunOwner,
     entry: StoredEntry<Uint8Array, Uint8Array>,
-    labels: ReadonlyMap<string, readonly string[]> | undefined,
+    holds: ReadonlyMap<string, KeyHold> | undefined,
   ) {
     const text = toText(entry.key);
-    this.#releases = labels?.get(text) ?? [];
+    this.#hold = holds?.get(text);
     const fields = context.keys.parseJob(text);
     this.id = fields?.id ?? context.keys.newId();
     this.#context = context;
@@ -134,6 +136,12 @@ export class JobRun implements IsolatedRun {
    * and the job is left for a later attempt.
    */
   async run(): Promise<void> {
+    await this.#runAttempt();
+    const hold = this.#hold;
+    if (hold !== undefined) await this.#repeat(() => hold.wakeSuccessor(), lacksRoom);
+  }
+
+  async #runAttempt(): Promise<void> {
     const { backoffMs, leaseMs } = this.#context;
     if (this.#plan.refusal !== undefined) return this.#reject(this.#plan.refusal);
     if (!(await this.#lease())) return;
@@ -271,7 +279,8 @@ export class JobRun implements IsolatedRun {
       this.#nextKey = key;
       return [{ key, value: this.#value }];
     };
-    if (!(await this.#move(leaseFromNow, isFinal))) return false;
+    if (!(await this.#move(leaseFromNow, isFinal, this.#isClaimed))) return false;
+    this.#isClaimed = true;
     this.#key = key;
     this.#leasedAtMs = startedMs;
     if (!this.#isStoredAsAlone) {
@@ -314,20 +323,18 @@ export class JobRun implements IsolatedRun {
    *   have been applied. So a lease that was refused during an outage counts from the end of that
    *   outage.
    */
-  async #move(destination: () => Move["to"], isFinal = isOversized): Promise<boolean> {
+  #move(destination: () => Move["to"], isFinal = isOversized, isRenewal = false): Promise<boolean> {
     let inDoubt: Move["to"] | undefined;
-    const isMoved = await this.#repeat(async () => {
+    return this.#repeat(async () => {
       const to = inDoubt ?? destination();
       try {
-        const move = { from: this.#key, to, releases: this.#releases, isInDoubt: to === inDoubt };
-        return await this.#context.mover.apply(move);
+        const move = { from: this.#key, to, isInDoubt: to === inDoubt };
+        return await (this.#hold?.apply(move, isRenewal) ?? this.#context.mover.apply(move));
       } catch (error) {
         if (classifyError(error).outcome !== "not-applied") inDoubt = to;
         throw error;
       }
     }, isFinal);
-    this.#releases = [];
-    return isMoved;
   }
 
   /**

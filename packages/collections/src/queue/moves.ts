@@ -15,13 +15,18 @@ export interface Move {
    * succeeded.
    */
   readonly to: readonly { readonly key: string; readonly value: Uint8Array }[];
-  /** Further keys to delete: the label and pointer of a keyed job that starts. */
-  readonly releases: readonly string[];
+  readonly links?: Links;
   /**
    * Whether an earlier try may have been applied. If not, an existing destination key must have
    * been written by another worker.
    */
   readonly isInDoubt: boolean;
+}
+
+/** The further conditions and writes with which a keyed job's pointer and label follow it. */
+export interface Links {
+  readonly if: NonNullable<TxnRequest<Uint8Array>["if"]>;
+  readonly then: NonNullable<TxnRequest<Uint8Array>["then"]>;
 }
 
 interface Group {
@@ -88,10 +93,10 @@ export class Mover {
 
 function requestOf(moves: readonly Move[]): TxnRequest<Uint8Array> {
   return {
-    if: moves.map(({ from }) => ({ key: from, exists: true })),
-    then: moves.flatMap(({ from, to, releases }) => [
+    if: moves.flatMap(({ from, links }) => [{ key: from, exists: true }, ...(links?.if ?? [])]),
+    then: moves.flatMap(({ from, to, links }) => [
       { type: "delete" as const, key: from },
-      ...releases.map((key) => ({ type: "delete" as const, key })),
+      ...(links?.then ?? []),
       ...to.map(({ key, value }) => ({ type: "put" as const, key, value })),
     ]),
   };

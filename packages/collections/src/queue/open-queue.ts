@@ -11,7 +11,7 @@ import type { Queue, QueueOptions } from "./api.js";
 import { isolationOf } from "./isolation.js";
 import { JobCodec } from "./job-codec.js";
 import { Mover } from "./moves.js";
-import { portsOf } from "./ports.js";
+import { clusterTimeOf, portsOf } from "./ports.js";
 import { createQueue } from "./queue.js";
 import { checkFormat, explainDenial, type QueueContext } from "./queue-context.js";
 import { FORMAT_VERSION, QueueKeys } from "./queue-keys.js";
@@ -49,7 +49,9 @@ export async function openQueue<T = unknown, W = T>(
   const store = (db as KeyValueStore<unknown>).view(asBytes);
   const textStore = (db as KeyValueStore<unknown>).view(asText);
   const ports = portsOf(store);
-  const keys = new QueueKeys(name, ports);
+  const clusterTime = clusterTimeOf(store, ports.clock);
+  const clock = clusterTime ?? ports.clock;
+  const keys = new QueueKeys(name, { ...ports, clock });
   const context: QueueContext = {
     ...settings,
     name,
@@ -58,7 +60,8 @@ export async function openQueue<T = unknown, W = T>(
     codec: new JobCodec(schema),
     mover: new Mover(store),
     isolation: isolationOf(ports.clock),
-    clock: ports.clock,
+    clock,
+    clusterTime,
     defaultTtl: new DefaultTtlCheck(textStore, keys.root, `the queue ${name}`),
   };
   try {
@@ -66,6 +69,7 @@ export async function openQueue<T = unknown, W = T>(
     if (EXISTING_QUEUE in (options ?? {}))
       checkFormat(context, await store.get(keys.formatKey, call));
     else await prepareStore(context, call);
+    await clusterTime?.update(call);
   } catch (cause) {
     if (cause instanceof CollectionError || classifyError(cause).kind !== "unsupported")
       throw explainDenial(context, cause);

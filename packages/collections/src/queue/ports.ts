@@ -1,6 +1,7 @@
 /** The time and randomness that a queue uses. Nothing here may need Node.js. */
-import { ORIGIN } from "@titan/kv-common";
+import { ORIGIN, type Origin } from "@titan/kv-common";
 import type { Clock } from "@titan/platform";
+import { ClusterTime } from "./cluster-time.js";
 
 export type QueueClock = Pick<Clock, "monotonicMs" | "wallMs" | "schedule">;
 
@@ -19,6 +20,9 @@ const RUNTIME_CLOCK: QueueClock = {
   },
 };
 
+/** The queues of one client share its readings of the time. */
+const clusterTimes = new WeakMap<object, ClusterTime>();
+
 function randomToken(): string {
   const [word = 0] = crypto.getRandomValues(new Uint32Array(1));
   return word.toString(16).padStart(8, "0");
@@ -32,4 +36,13 @@ export function portsOf(store: object): QueuePorts {
   const origin = Reflect.get(store, ORIGIN) as { clock?: Partial<QueueClock> } | undefined;
   const isComplete = origin?.clock?.wallMs !== undefined && origin.clock.schedule !== undefined;
   return { clock: isComplete ? (origin.clock as QueueClock) : RUNTIME_CLOCK, randomToken };
+}
+
+/** @returns undefined for an embedded store, whose programs all have the clock of one machine */
+export function clusterTimeOf(store: object, clock: QueueClock): ClusterTime | undefined {
+  const origin = Reflect.get(store, ORIGIN) as Origin | undefined;
+  if (origin?.readClocks === undefined) return undefined;
+  const time = clusterTimes.get(origin.owner) ?? new ClusterTime(clock, origin.readClocks);
+  clusterTimes.set(origin.owner, time);
+  return time;
 }

@@ -2,6 +2,7 @@
 import { attempt, type Expecting, type Key, type Transaction } from "@titan/kv-common";
 import { CollectionError } from "../model/errors.js";
 import type { DefaultTtlCheck } from "../records/context/default-ttl-check.js";
+import type { ClusterTime } from "./cluster-time.js";
 import type { Isolation } from "./isolation.js";
 import type { JobCodec } from "./job-codec.js";
 import type { ByteStore, Mover } from "./moves.js";
@@ -19,6 +20,8 @@ export interface QueueContext {
   readonly mover: Mover;
   readonly isolation: Isolation;
   readonly clock: QueueClock;
+  /** On a cluster, this is also `clock`. A call that depends on the time updates it first. */
+  readonly clusterTime: ClusterTime | undefined;
   readonly defaultTtl: DefaultTtlCheck;
   readonly leaseMs: number;
   readonly backoffMs: readonly number[];

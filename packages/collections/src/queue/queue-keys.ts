@@ -5,12 +5,13 @@
  *   ROOT#job#DUE#ID#ATTEMPTS#TOKEN     a job that is due, delayed or running
  *   ROOT#dead#ID#TIME#ATTEMPTS         a dead letter
  *   ROOT#dead#ID#TIME#ATTEMPTS#error   its error
- *   ROOT#key#KEY                       the pointer to a keyed job that waits
+ *   ROOT#key#KEY                       the pointer to a keyed job that has not started
  *   ROOT#job!key#DUE#ID#0000#TOKEN     the label of that job
+ *   ROOT#run#KEY                       the pointer to a keyed job that has started
+ *   ROOT#job!run#DUE#ID#ATTEMPTS#TOKEN the label of that job
  *   ROOT#schedule#KEY                  a schedule
  *   ROOT#timer#DUE#KEY                 its next occurrence
  *   ROOT#plan#TIME#KEY                 when that was chosen
- *   ROOT#countdown#KEY                 expires when it is overdue
  *   ROOT#job!schedules                 a flag that says that there are schedules
  *
  * ROOT always has a hash tag, so each call of a worker concerns one shard. All fields have fixed widths,
@@ -44,7 +45,12 @@ const MARKED_TOKEN = new RegExp(
  * label. A plain job that has it by chance only costs that read.
  */
 const KEY_MARK = "6b6579";
-const UNCLAIMED_KEYED_JOB = new RegExp(`${KEY_MARK}\\w{10}#0000#\\w{8}$`);
+const KEYED_JOB = new RegExp(`${KEY_MARK}\\w{10}#\\d{4}#\\w{8}$`);
+const UNSTARTED_JOB = /#0000#\w{8}$/;
+/** How the key of a successor ends while it is postponed behind the started job of its key. */
+const BLOCKED_SUFFIX = "#0000#b10c4ed0";
+/** In the pointer to a cancelled job, this stands for each `#`, so that it needs no more room. */
+const CANCELLED_SEPARATOR = "!";
 /** The ID of a schedule's job has its occurrence as the time, and this counter, which `add` skips. */
 const OCCURRENCE_COUNTER = 0xfffff;
 
@@ -81,6 +87,13 @@ export interface JobFields extends KeyFields, Omit<JobStatus, "state"> {
   readonly state: JobStatus["state"] | undefined;
 }
 
+export interface Pointer {
+  /** Where the job is stored. */
+  readonly jobKey: string;
+  /** Whether the job was cancelled or replaced during an attempt, and so gets no further one. */
+  readonly isCancelled: boolean;
+}
+
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
@@ -102,13 +115,30 @@ export function toBytes(text: string): Uint8Array {
 
 /** Whether a job may have a label. */
 export function hasKeyMark(jobKey: string): boolean {
-  return UNCLAIMED_KEYED_JOB.test(jobKey);
+  return KEYED_JOB.test(jobKey);
+}
+
+export function hasStarted(jobKey: string): boolean {
+  return !UNSTARTED_JOB.test(jobKey);
+}
+
+export function isBlocked(jobKey: string): boolean {
+  return jobKey.endsWith(BLOCKED_SUFFIX);
+}
+
+/** Whether a worker has a lease on the job. */
+export function isRunning({ state, timeMs }: JobFields, nowMs: number): boolean {
+  return state !== undefined && state !== "waiting" && timeMs > nowMs;
+}
+
+export function addedAtMs(id: string): number {
+  return Number.parseInt(id.slice(0, 11), 16);
 }
 
 /** @returns undefined for a job that no schedule has added */
 export function occurrenceOf(id: string): Date | undefined {
   if (Number.parseInt(id.slice(11, 16), 16) !== OCCURRENCE_COUNTER) return undefined;
-  return new Date(Number.parseInt(id.slice(0, 11), 16));
+  return new Date(addedAtMs(id));
 }
 
 export class QueueKeys {
@@ -118,7 +148,7 @@ export class QueueKeys {
   readonly deadPrefix: string;
   /** It covers the labels, the flag and the jobs, which sort in this order. */
   readonly workPrefix: string;
-  readonly labelPrefix: string;
+  readonly labelPrefixes: readonly [unstarted: string, started: string];
   readonly schedulesFlag: string;
   readonly schedulePrefix: string;
   readonly timerPrefix: string;
@@ -131,7 +161,7 @@ export class QueueKeys {
     this.jobPrefix = `${this.root}#job#`;
     this.deadPrefix = `${this.root}#dead#`;
     this.workPrefix = `${this.root}#job`;
-    this.labelPrefix = `${this.workPrefix}!key#`;
+    this.labelPrefixes = [`${this.workPrefix}!key#`, `${this.workPrefix}!run#`];
     this.schedulesFlag = `${this.workPrefix}!schedules`;
     this.schedulePrefix = `${this.root}#schedule#`;
     this.timerPrefix = `${this.root}#timer#`;
@@ -165,12 +195,36 @@ export class QueueKeys {
     return `${this.jobPrefix}${digits(timeMs, 15)}#${id}#0000#${this.#ports.randomToken()}`;
   }
 
+  blockedJobKey(id: string, dueMs: number): string {
+    return `${this.boundAt(this.jobPrefix, dueMs)}#${id}${BLOCKED_SUFFIX}`;
+  }
+
   pointerKey(key: string): string {
     return `${this.root}#key#${key}`;
   }
 
+  startedPointerKey(key: string): string {
+    return `${this.root}#run#${key}`;
+  }
+
+  /** Returns the pointer of `key` that can lead to this job. */
+  pointerKeyOf(jobKey: string, key: string): string {
+    return hasStarted(jobKey) ? this.startedPointerKey(key) : this.pointerKey(key);
+  }
+
+  pointerTo({ jobKey, isCancelled }: Pointer): Uint8Array {
+    const fields = jobKey.slice(this.jobPrefix.length);
+    return toBytes(isCancelled ? fields.replaceAll("#", CANCELLED_SEPARATOR) : fields);
+  }
+
+  parsePointer(stored: Uint8Array): Pointer {
+    const text = toText(stored);
+    const fields = text.replaceAll(CANCELLED_SEPARATOR, "#");
+    return { jobKey: this.jobPrefix + fields, isCancelled: fields !== text };
+  }
+
   labelOf(jobKey: string): string {
-    return this.labelPrefix + jobKey.slice(this.jobPrefix.length);
+    return this.labelPrefixes[hasStarted(jobKey) ? 1 : 0] + jobKey.slice(this.jobPrefix.length);
   }
 
   scheduleKey(key: string): string {
@@ -185,17 +239,18 @@ export class QueueKeys {
     return `${this.planPrefix}${digits(timeMs, 15)}#${key}`;
   }
 
-  countdownKey(key: string): string {
-    return `${this.root}#countdown#${key}`;
-  }
-
   newDeadKey(id: string, attempts: number): string {
     return `${this.deadPrefix}${id}#${digits(this.#nowMs(), 15)}#${digits(attempts, 4)}`;
   }
 
   /** The keys under `prefix` that are due now sort before this bound, and all others after it. */
   dueBound(prefix: string = this.jobPrefix): string {
-    return prefix + digits(this.#nowMs() + 1, 15);
+    return this.boundAt(prefix, this.#nowMs() + 1);
+  }
+
+  /** The keys under `prefix` with a time before `timeMs` sort before this bound. */
+  boundAt(prefix: string, timeMs: number): string {
+    return prefix + digits(timeMs, 15);
   }
 
   /** @returns undefined for a key under `jobPrefix` that no queue wrote */

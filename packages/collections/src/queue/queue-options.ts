@@ -1,9 +1,18 @@
 /** Checks the arguments of a queue's calls, and fills in the defaults. */
 import { CALL_OPTIONS, isStandardSchema } from "@titan/kv-common";
 import { checkOptions, isAbortSignal, type OptionNames } from "@titan/platform";
-import { wrongType } from "@titan/platform/portable-checks";
-import type { AddOptions, QueueOptions, ScheduleOptions, WorkOptions } from "./api.js";
+import { kindOf, wrongType } from "@titan/platform/portable-checks";
+import type {
+  AddOptions,
+  JobListOptions,
+  JobState,
+  QueueOptions,
+  RemoveOptions,
+  ScheduleOptions,
+  WorkOptions,
+} from "./api.js";
 import type { Timing } from "./cron.js";
+import { checkTiming } from "./cron-rules.js";
 import type { QueueContext } from "./queue-context.js";
 
 /** No name contains `~` or `#`, so the keys of one queue never begin with the prefix of another. */
@@ -24,6 +33,9 @@ const QUEUE_OPTIONS: OptionNames<QueueOptions> = {
   ...CALL_OPTIONS,
 };
 const WORK_OPTIONS: OptionNames<WorkOptions> = { concurrency: true, signal: true, onError: true };
+const LIST_OPTIONS = { limit: true, after: true, ...CALL_OPTIONS } as const;
+const JOB_LIST_OPTIONS: OptionNames<JobListOptions> = { state: true, ...LIST_OPTIONS };
+const JOB_STATES: readonly JobState[] = ["due", "delayed", "retrying", "blocked", "running"];
 
 export function checkName(name: unknown): void {
   if (typeof name === "string" && QUEUE_NAME.test(name)) return;
@@ -75,12 +87,36 @@ export function checkKeyOptions(options: AddOptions | undefined): void {
   else if (replace) throw new TypeError("replace needs the key of the job to replace");
 }
 
+export function toListOptions(
+  method: "jobs" | "deadLetters" | "schedules",
+  options: JobListOptions | undefined,
+): JobListOptions {
+  checkOptions(options, method === "jobs" ? JOB_LIST_OPTIONS : LIST_OPTIONS, `${method}()`);
+  const { limit, after, state } = options ?? {};
+  if (limit !== undefined && !Number.isInteger(toNumber("limit", limit, 1, 2 ** 30))) {
+    throw new RangeError(`limit must be an integer, not ${limit}`);
+  }
+  if (after !== undefined && typeof after !== "string") throw wrongType("after", "a string", after);
+  if (state !== undefined && !JOB_STATES.includes(state)) {
+    throw wrongType("state", `one of ${JOB_STATES.join(", ")}`, state);
+  }
+  return options ?? {};
+}
+
+export function checkRemoval(id: unknown, { dueAt }: RemoveOptions = {}): void {
+  if (typeof id !== "string") throw wrongType("the ID of a job", "a string", id);
+  if (dueAt !== undefined && !(kindOf(dueAt) === "Date" && dueAt.getTime() >= 0)) {
+    throw wrongType("dueAt", "the Date of a listed job", dueAt);
+  }
+}
+
 export function toTiming(options: ScheduleOptions | undefined): Timing {
   const { cron, timeZone = "UTC" } = options ?? {};
   if (typeof cron !== "string") throw wrongType("cron", 'a string such as "30 2 * * *"', cron);
   if (typeof timeZone !== "string") {
     throw wrongType("timeZone", 'a string such as "Europe/Berlin"', timeZone);
   }
+  checkTiming({ cron, timeZone });
   return { cron, timeZone };
 }
 

@@ -13,10 +13,24 @@ import {
 import { checkOptions, type OptionNames } from "@titan/platform";
 import { kindOf, wrongType } from "@titan/platform/portable-checks";
 import type { AnyTransaction, RecordOptions } from "../model/api.js";
-import type { AddOptions, Queue, ScheduleOptions } from "./api.js";
+import { CollectionError } from "../model/errors.js";
+import type { AddOptions, Queue, RemoveOptions, RetryAllOptions, ScheduleOptions } from "./api.js";
 import { parseTiming } from "./cron.js";
-import { listDeadLetters, removeDeadLetter } from "./dead-letters.js";
-import { addKeyedJob, type KeyUse, type NewJob, readKeyUse, removeKeyedJob } from "./keyed-jobs.js";
+import {
+  deadLetterBatches,
+  listDeadLetters,
+  removeDeadLetter,
+  retryDeadLetters,
+} from "./dead-letters.js";
+import { describeFailure } from "./failures.js";
+import { findJob, getJob, listJobs, removeJob } from "./job-list.js";
+import {
+  addKeyedJob,
+  cancelKeyedJobs,
+  type KeyUse,
+  type NewJob,
+  readKeyUse,
+} from "./keyed-jobs.js";
 import {
   type ByteTransaction,
   checkFormat,
@@ -24,7 +38,15 @@ import {
   type QueueContext,
 } from "./queue-context.js";
 import { toText } from "./queue-keys.js";
-import { checkKey, checkKeyOptions, toDelayMs, toTiming, toWorkOptions } from "./queue-options.js";
+import {
+  checkKey,
+  checkKeyOptions,
+  checkRemoval,
+  toDelayMs,
+  toListOptions,
+  toTiming,
+  toWorkOptions,
+} from "./queue-options.js";
 import { listSchedules, putSchedule, removeSchedule } from "./schedules.js";
 import { countJobs, readStats } from "./stats.js";
 import { Worker } from "./worker.js";
@@ -37,6 +59,10 @@ const SCHEDULE_OPTIONS: OptionNames<ScheduleOptions> = {
   timeZone: true,
   ...WRITE_OPTIONS,
 };
+const REMOVE_OPTIONS: OptionNames<RemoveOptions> = { dueAt: true, ...WRITE_OPTIONS };
+const RETRY_ALL_OPTIONS: OptionNames<RetryAllOptions> = { onProgress: true, ...WRITE_OPTIONS };
+/** A job that moves this often while `remove` looks for it is being run. */
+const MAX_SEARCHES = 3;
 
 /** For each transaction of a caller, the latest unfinished call on each pointer or flag. */
 const callsOnKeys = new WeakMap<object, Map<string, Promise<unknown>>>();
@@ -66,10 +92,14 @@ export function createQueue(context: QueueContext): Queue {
       );
     },
     schedule: (key, job, options) => schedule(context, key, job, options),
-    schedules(options) {
-      checkOptions(options, CALL_OPTIONS, "schedules()");
-      return listSchedules(context, options);
+    schedules: (options) => listSchedules(context, toListOptions("schedules", options)),
+    async get(key, options) {
+      checkOptions(options, CALL_OPTIONS, "get()");
+      checkKey(key);
+      return getJob(context, key, options);
     },
+    jobs: (options) => listJobs(context, toListOptions("jobs", options)),
+    remove: (id, options) => remove(context, id, options),
     async work(handler, options) {
       if (typeof handler !== "function") throw wrongType("the handler", "a function", handler);
       if (kindOf(handler).endsWith("GeneratorFunction"))
@@ -88,10 +118,8 @@ export function createQueue(context: QueueContext): Queue {
       checkOptions(options, CALL_OPTIONS, "stats()");
       return readStats(context, options);
     },
-    deadLetters(options) {
-      checkOptions(options, CALL_OPTIONS, "deadLetters()");
-      return listDeadLetters(context, options);
-    },
+    deadLetters: (options) => listDeadLetters(context, toListOptions("deadLetters", options)),
+    retryAll: (options) => retryAll(context, options),
     retry: (id, options) => resolveDeadLetter(context, "retry", id, options),
     discard: (id, options) => resolveDeadLetter(context, "discard", id, options),
   };
@@ -130,11 +158,16 @@ function inTransaction(
         return withKey(options.key, (use) => addKeyedJob(context, tx, use, added, replace));
       }
       const { id, key, value } = added;
+      const isTimeKnown = context.clusterTime?.isKnown !== false;
       // Put the job before the first `await`, so that the commit includes it even if the caller
       // does not await this call.
       tx.put(key, value);
       try {
         await check();
+        if (isTimeKnown) return id;
+        await context.clusterTime?.update();
+        tx.delete(key);
+        tx.put(context.keys.newJobKey(id, 0, toDelayMs(options)), value);
       } catch (error) {
         tx.delete(key);
         throw explainDenial(context, error);
@@ -167,8 +200,44 @@ async function inTurn<R>(tx: object, storedKey: string, call: () => Promise<R>):
 
 async function cancel(context: QueueContext, tx: ByteTransaction, use: KeyUse): Promise<boolean> {
   if (use.schedule !== undefined) await removeSchedule(context, tx, use);
-  removeKeyedJob(context, tx, use);
-  return use.schedule !== undefined || use.isWaiting;
+  return cancelKeyedJobs(context, tx, use) || use.schedule !== undefined;
+}
+
+async function remove(
+  context: QueueContext,
+  id: string,
+  options?: RemoveOptions,
+): Promise<boolean> {
+  checkOptions(options, REMOVE_OPTIONS, "remove()");
+  checkRemoval(id, options);
+  const { dueAt, timeoutMs, signal } = options ?? {};
+  for (let searches = 0; searches < MAX_SEARCHES; searches++) {
+    const jobKey = await findJob(context, id, dueAt, { timeoutMs, signal });
+    if (jobKey === undefined) return false;
+    const result = await transact(context, options, (tx) => removeJob(context, tx, jobKey));
+    if (result !== "moved") return result === "removed";
+  }
+  return false;
+}
+
+async function retryAll(context: QueueContext, options?: RetryAllOptions): Promise<number> {
+  checkOptions(options, RETRY_ALL_OPTIONS, "retryAll()");
+  const { onProgress, timeoutMs, signal } = options ?? {};
+  if (onProgress !== undefined && typeof onProgress !== "function") {
+    throw wrongType("onProgress", "a function", onProgress);
+  }
+  let written = 0;
+  try {
+    for await (const batch of deadLetterBatches(context, { timeoutMs, signal })) {
+      written += await transact(context, options, (tx) => retryDeadLetters(context, tx, batch));
+      onProgress?.(written);
+    }
+  } catch (cause) {
+    if (written === 0) throw cause;
+    const message = `retryAll() failed after ${written} dead letters; call it again for the rest: ${describeFailure(cause)}`;
+    throw new CollectionError("COLLECTION_PARTLY_WRITTEN", message, { written, cause });
+  }
+  return written;
 }
 
 async function schedule(
@@ -211,13 +280,24 @@ async function resolveDeadLetter(
 }
 
 function newJob(
-  { keys, codec }: QueueContext,
+  { keys, codec, clusterTime }: QueueContext,
   job: unknown,
   options: AddOptions | undefined,
 ): NewJob {
   checkKeyOptions(options);
   const id = keys.newId(options?.key !== undefined);
-  return { id, key: keys.newJobKey(id, 0, toDelayMs(options)), value: codec.encode(job) };
+  const delayMs = toDelayMs(options);
+  const value = codec.encode(job);
+  if (clusterTime?.isKnown !== false) return { id, key: keys.newJobKey(id, 0, delayMs), value };
+  // The due time is computed at its first use, which follows `checkWritable`.
+  let key: string | undefined;
+  return {
+    id,
+    value,
+    get key() {
+      return (key ??= keys.newJobKey(id, 0, delayMs));
+    },
+  };
 }
 
 /**
@@ -274,6 +354,7 @@ async function checkWritable(context: QueueContext, tx: ByteTransaction): Promis
   checkFormat(context, await tx.get(formatKey));
   const refusal = await context.defaultTtl.start();
   if (refusal !== undefined) throw refusal;
+  if (context.clusterTime !== undefined) await context.clusterTime.update();
 }
 
 /**

@@ -12,11 +12,15 @@ import type { ByteTransaction, QueueContext } from "./queue-context.js";
 import { correctPlan, fireTimer } from "./schedules.js";
 
 const TIMERS_PER_TAKE = 32;
+/** A clock that goes back by less than this only delays the next occurrences by as much. */
+const MAX_UNNOTICED_STEP_MS = 10_000;
 
 export class Scheduler {
   readonly #context: QueueContext;
   readonly #stopping: AbortSignal;
   readonly #onFailure: (error: unknown) => void;
+  /** The most that the wall clock has been ahead of the monotonic one since the plans were checked. */
+  #leadMs = Number.POSITIVE_INFINITY;
 
   constructor(context: QueueContext, stopping: AbortSignal, onFailure: (error: unknown) => void) {
     this.#context = context;
@@ -30,13 +34,14 @@ export class Scheduler {
     const timers = new DueKeys(this.#context, this.#stopping, {
       prefix: keys.timerPrefix,
       dueMsOf: (key) => keys.parseTimer(key)?.timeMs,
-      review: () => this.#reviewPlans(),
+      interrupts: () => this.#wasClockSetBack(),
     });
     let failures = 0;
     while (!this.#stopping.aborted) {
       try {
         // Loading it later would count toward the deadline of a transaction.
         await loadCroner();
+        if (this.#wasClockSetBack()) await this.#correctPlans();
         const due = await timers.take(TIMERS_PER_TAKE);
         if (due.length > 0) await this.#fire(due.map(({ key }) => key));
         failures = 0;
@@ -55,20 +60,35 @@ export class Scheduler {
     if (timers.length === TIMERS_PER_TAKE) await yieldToEventLoop();
   }
 
-  /** @returns whether any plan was ahead of this worker's clock */
-  async #reviewPlans(): Promise<boolean> {
+  /** It is also true at the start, since the clock may have been set back before. */
+  #wasClockSetBack(): boolean {
+    const leadMs = this.#currentLeadMs();
+    this.#leadMs = Math.max(this.#leadMs, leadMs);
+    return this.#leadMs - leadMs > MAX_UNNOTICED_STEP_MS;
+  }
+
+  #currentLeadMs(): number {
+    const { clock } = this.#context;
+    return clock.wallMs() - clock.monotonicMs();
+  }
+
+  /** If the store fails, all plans are checked again. A plan that cannot be evaluated is reported. */
+  async #correctPlans(): Promise<void> {
     const context = this.#context;
-    const { store, keys } = context;
-    const call = { signal: this.#stopping };
-    const ahead = { prefix: keys.planPrefix, gte: keys.dueBound(keys.planPrefix) };
-    let isAnyAhead = false;
-    for await (const plan of store.keys({ ...ahead, ...call, consistent: false })) {
-      isAnyAhead = true;
-      const key = keys.parsePlan(plan)?.key;
-      if (key !== undefined && (await store.has(keys.countdownKey(key), call))) continue;
-      await this.#transact((tx) => correctPlan(context, tx, plan));
+    const { store, keys, clock } = context;
+    const leadMs = this.#currentLeadMs();
+    const prefix = keys.planPrefix;
+    const gte = keys.boundAt(prefix, Math.floor(clock.wallMs()) + MAX_UNNOTICED_STEP_MS);
+    const call: RunOptions = { signal: this.#stopping, [COLLECTION]: `${keys.root}#work` };
+    for await (const plan of store.keys({ prefix, gte, signal: call.signal, consistent: false })) {
+      try {
+        await store.transaction((tx) => correctPlan(context, tx, plan), call);
+      } catch (error) {
+        if (!(error instanceof RangeError)) throw error;
+        this.#onFailure(error);
+      }
     }
-    return isAnyAhead;
+    this.#leadMs = leadMs;
   }
 
   async #transact(write: (tx: ByteTransaction) => Promise<void>): Promise<void> {

@@ -5,15 +5,14 @@
  * Invariant: a job is added in the transaction that moves the timer past its occurrence, and a timer
  * never returns to an occurrence that has had a job.
  *
- * A clock that is earlier than a schedule's plan may be behind, or the planner's may have been ahead.
- * Elapsed time decides: each plan has a *countdown*, a key that expires soon after the next job is due.
- * A worker that agrees with the plan adds that job before then. If none has, the plan is corrected.
+ * A *plan* records when the timer was set. If the clock is earlier than that, it has been set back
+ * since, and the timer is set again.
  */
-import { attempt, type CallOptions } from "@titan/kv-common";
+import { attempt } from "@titan/kv-common";
 import { CollectionError } from "../model/errors.js";
-import type { Schedule } from "./api.js";
+import type { ListOptions, Schedule } from "./api.js";
 import { type NextAfter, parseTiming, type Timing } from "./cron.js";
-import { type KeyUse, keyInUse, removeKeyedJob } from "./keyed-jobs.js";
+import { type KeyUse, keyInUse, waitingId } from "./keyed-jobs.js";
 import type { ByteTransaction, QueueContext } from "./queue-context.js";
 import { toBytes, toText } from "./queue-keys.js";
 import {
@@ -30,7 +29,7 @@ export interface Definition extends Timing {
 }
 
 interface StoredSchedule extends Definition {
-  /** What the clock showed when the expression or the zone was set. */
+  /** The occurrences of the expression count from this time. */
   readonly definedAtMs: number;
   readonly nextMs: number;
   /** What the clock showed when `nextMs` was computed. */
@@ -38,8 +37,6 @@ interface StoredSchedule extends Definition {
   readonly served: Served;
 }
 
-/** How long a countdown outlasts its occurrence, so that a worker has time to add the job. */
-const GRACE_MS = 10_000;
 /** The length of a range in JSON. A record has room for all of them, so it never outgrows a limit. */
 const RANGE_LENGTH = 30;
 
@@ -53,8 +50,9 @@ export function putSchedule(
   definition: Definition,
   nextAfter: NextAfter,
 ): void {
-  if (use.isWaiting) throw keyInUse(context, use.key, "a job that is waiting");
-  removeKeyedJob(context, tx, use);
+  if (waitingId(use) !== undefined && use.schedule === undefined) {
+    throw keyInUse(context, use.key, "a job that is waiting");
+  }
   const nowMs = Math.floor(context.clock.wallMs());
   const old = decode(use.schedule);
   if (old === undefined) {
@@ -65,12 +63,10 @@ export function putSchedule(
   const hasSameTiming = old.cron === definition.cron && old.timeZone === definition.timeZone;
   const schedule = { ...old, ...definition };
   if (!hasSameTiming) {
-    // Only a worker moves a plan back, since this program's clock may be behind.
-    const plannedAtMs = Math.max(nowMs, old.plannedAtMs);
-    // Keeping a missed occurrence is a plan too, since this program's clock may be ahead.
-    const isMissed = old.nextMs <= nowMs;
-    const nextMs = isMissed ? old.nextMs : firstUnserved(old.served, nextAfter, plannedAtMs);
-    const plan = { definedAtMs: plannedAtMs, nextMs, plannedAtMs };
+    // Of the time that the schedule has missed, only the occurrences of the new expression count.
+    const definedAtMs = Math.min(nowMs, old.nextMs - 1);
+    const nextMs = firstUnserved(old.served, nextAfter, definedAtMs);
+    const plan = { definedAtMs, nextMs, plannedAtMs: nowMs };
     writePlan(context, tx, use.key, old, { ...schedule, ...plan });
   } else if (old.json !== definition.json) {
     tx.put(context.keys.scheduleKey(use.key), encode(schedule));
@@ -87,7 +83,8 @@ export async function removeSchedule(
   for await (const _ of tx.entries({ prefix: keys.schedulePrefix, limit: 2 })) count += 1;
   if (count === 1) tx.delete(keys.schedulesFlag);
   tx.delete(keys.scheduleKey(key));
-  tx.delete(keys.countdownKey(key));
+  // Release 0.8.0 has stored this key with a TTL, which can be as long as the period.
+  tx.delete(`${keys.root}#countdown#${key}`);
   const old = decode(schedule);
   if (old === undefined) return;
   tx.delete(keys.timerKey(old.nextMs, key));
@@ -116,7 +113,7 @@ export async function fireTimer(
   writePlan(context, tx, key, old, { ...old, nextMs, plannedAtMs: nowMs, served });
 }
 
-/** Plans by this worker's clock, if the stored plan is ahead of it and its countdown has expired. */
+/** Sets a timer again, if it was set when the clock was ahead. */
 export async function correctPlan(
   context: QueueContext,
   tx: ByteTransaction,
@@ -125,14 +122,11 @@ export async function correctPlan(
   const { keys, clock } = context;
   const { key, timeMs } = keys.parsePlan(plan) ?? {};
   if (key === undefined || timeMs === undefined) return tx.delete(plan);
-  const [stored, countdown] = await tx.getMany([keys.scheduleKey(key), keys.countdownKey(key)]);
-  const old = decode(stored);
+  const old = decode(await tx.get(keys.scheduleKey(key)));
   if (old?.plannedAtMs !== timeMs) return tx.delete(plan);
   const nowMs = Math.floor(clock.wallMs());
-  if (countdown !== undefined || timeMs <= nowMs) return;
-  const nextMs = correctedNextMs(old, await parseTiming(old), nowMs);
-  // A plan only moves back, so a worker whose clock is behind cannot drop an occurrence.
-  if (nextMs >= old.nextMs) return;
+  // A timer only moves back, so a clock that is now behind cannot drop an occurrence.
+  const nextMs = Math.min(old.nextMs, correctedNextMs(old, await parseTiming(old), nowMs));
   const definedAtMs = Math.min(old.definedAtMs, nowMs);
   writePlan(context, tx, key, old, { ...old, definedAtMs, nextMs, plannedAtMs: nowMs });
 }
@@ -140,8 +134,7 @@ export async function correctPlan(
 /** Returns an occurrence that has been missed since the wrong plan was made, or else the next one. */
 function correctedNextMs(old: StoredSchedule, nextAfter: NextAfter, nowMs: number): number {
   const { served, definedAtMs } = old;
-  // At least the time of the countdown has passed.
-  const nextMs = firstUnserved(served, nextAfter, nowMs - countdownMs(old));
+  const nextMs = firstUnserved(served, nextAfter, nowMs);
   // If the wrong clock has skipped the present, downtime may have hidden the start of that gap.
   if (nextMs >= old.nextMs || nextMs !== nextAfter(nowMs)) return nextMs;
   const lastServedMs = served.filter(([, lastMs]) => lastMs <= nowMs).at(-1)?.[1] ?? definedAtMs;
@@ -150,9 +143,10 @@ function correctedNextMs(old: StoredSchedule, nextAfter: NextAfter, nowMs: numbe
 
 export async function* listSchedules(
   { name, store, keys, codec }: QueueContext,
-  options: CallOptions | undefined,
+  { after = "", ...options }: ListOptions,
 ): AsyncIterableIterator<Schedule<unknown>> {
-  const range = { ...options, prefix: keys.schedulePrefix, consistent: false } as const;
+  const prefix = keys.schedulePrefix;
+  const range = { ...options, prefix, gt: prefix + after, consistent: false } as const;
   for await (const entry of store.entries(range)) {
     const key = toText(entry.key).slice(keys.schedulePrefix.length);
     const schedule = decode(entry.value);
@@ -164,10 +158,6 @@ export async function* listSchedules(
     const job = attempt(() => codec.decode(toBytes(json)));
     yield { key, job, json, cron, timeZone, nextAt: new Date(nextMs) };
   }
-}
-
-function countdownMs({ nextMs, plannedAtMs }: StoredSchedule): number {
-  return Math.max(0, nextMs - plannedAtMs) + GRACE_MS;
 }
 
 function writePlan(
@@ -183,7 +173,6 @@ function writePlan(
   }
   tx.put(keys.timerKey(schedule.nextMs, key), EMPTY);
   tx.put(keys.planKey(schedule.plannedAtMs, key), EMPTY);
-  tx.put(keys.countdownKey(key), EMPTY, { ttlMs: countdownMs(schedule) });
   tx.put(keys.scheduleKey(key), encode(schedule));
 }
 

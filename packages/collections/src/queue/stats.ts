@@ -6,6 +6,7 @@ import type { QueueContext } from "./queue-context.js";
 type JobRange = CallOptions & { readonly lt?: string; readonly gte?: string };
 
 export async function readStats(context: QueueContext, call?: CallOptions): Promise<QueueStats> {
+  await context.clusterTime?.update(call);
   const bound = context.keys.dueBound();
   const [oldestWaitMs, due, delayedOrRunning, dead] = await Promise.all([
     readOldestWaitMs(context, { ...call, lt: bound }),

@@ -7,7 +7,8 @@ import type { JobContext, JobHandler, WorkOptions } from "./api.js";
 import { DueKeys } from "./due-keys.js";
 import { describeFailure, isFatal, retryPauseMs } from "./failures.js";
 import { JobRun, type RunOwner } from "./job-run.js";
-import { readLabels, removeStaleLabels } from "./keyed-jobs.js";
+import { readHolds } from "./key-hold.js";
+import { removeStaleLabels } from "./labels.js";
 import { explainDenial, type QueueContext } from "./queue-context.js";
 import { hasKeyMark, toText } from "./queue-keys.js";
 import { Scheduler } from "./scheduler.js";
@@ -120,6 +121,10 @@ export class Worker implements RunOwner {
         onFlag: () => {
           this.#scheduling ??= new Scheduler(context, this.stopping, onFailure).run();
         },
+        onDenial: (cause) => {
+          const message = `this worker adds no jobs for schedules, and runs jobs without regard to their keys, because it lacks read and write on the prefix "${keys.root}#"`;
+          this.report(new Error(message, { cause }));
+        },
         onIdle: async (first) => {
           if (!(await removeStaleLabels(context, first, this.stopping))) return false;
           await yieldToEventLoop();
@@ -133,10 +138,10 @@ export class Worker implements RunOwner {
   async #start(entries: readonly StoredEntry<Uint8Array, Uint8Array>[]): Promise<void> {
     const { isolation } = this.#context;
     const keyed = entries.map(({ key }) => toText(key)).filter(hasKeyMark);
-    const labels =
-      keyed.length > 0 ? await readLabels(this.#context, keyed, this.stopping) : undefined;
+    const holds =
+      keyed.length > 0 ? await readHolds(this.#context, keyed, this.stopping) : undefined;
     const runs = entries.flatMap((entry) => {
-      const run = new JobRun(this.#context, this, entry, labels);
+      const run = new JobRun(this.#context, this, entry, holds);
       // After an outage or a pause, jobs that this worker is still running become due again. Skip
       // them, since their existing runs are about to update their keys.
       return this.#latestRuns.get(run.id)?.owns(entry.key) === true ? [] : run;

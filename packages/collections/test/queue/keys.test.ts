@@ -66,24 +66,6 @@ test("wrong keys are refused, and change nothing", async () => {
   expect(await all(db.keys())).toEqual([FORMAT]);
 });
 
-test("a job that has started never takes the key from its successor", async () => {
-  const { queue, advance } = await setUp({ leaseMs: 300, backoffMs: [10] });
-  const first = await queue.add("first", { key: "k" });
-  const running = gate();
-  const worker = startWorker(queue, () => running.opened.then(() => Promise.reject(new Error())));
-  await advance(0);
-  expect(await queue.cancel("k")).toBe(false);
-  const second = await queue.add("second", { key: "k", delayMs: 1e6 });
-  await advance(300, 100);
-  running.open();
-  await advance(10);
-  expect(await queue.retry(first)).toBe(true);
-  await advance(10);
-  expect(worker.runs.map(({ id }) => id)).toEqual([first, first, first, first]);
-  expect(await queue.add("third", { key: "k" })).toBe(second);
-  expect(await queue.cancel("k")).toBe(true);
-});
-
 test.each(["job", "label alone"])(
   "a restored %s does not take the key from its successor",
   async (restored) => {

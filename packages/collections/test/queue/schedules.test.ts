@@ -1,16 +1,17 @@
 /** Schedules, on a manual clock. */
-import { ORIGIN } from "@titan/kv-common";
+import assert from "node:assert/strict";
+import { Cron } from "croner";
 import { expect, test, vi } from "vitest";
 import { parseTiming } from "../../src/queue/cron.js";
 import { openQueue } from "../../src/queue/index.js";
 import {
   all,
-  type Db,
   gate,
   intercepted,
   lostResponse,
   manualStore,
   range,
+  skewed,
   startWorker,
 } from "./support.js";
 
@@ -28,23 +29,6 @@ async function setUp(start = "2031-01-01T00:30Z", options = {}) {
   const queue = await openQueue(db, "q", options);
   const nextAt = async () => (await all(queue.schedules()))[0]?.nextAt.toISOString().slice(5, 16);
   return { ...store, queue, nextAt, jump: (ms: number) => (offsetMs += ms) };
-}
-
-/** The store as seen by a program whose clock differs by `offsetMs`. */
-function skewed(db: Db, offsetMs: number): Db {
-  return new Proxy(Object.create(db), {
-    get(_, name) {
-      const member = Reflect.get(db, name);
-      if (name === "view") return (options: object) => skewed(member.call(db, options), offsetMs);
-      if (name !== ORIGIN) return typeof member === "function" ? member.bind(db) : member;
-      const clock = {
-        wallMs: () => member.clock.wallMs() + offsetMs,
-        monotonicMs: () => member.clock.monotonicMs(),
-        schedule: member.clock.schedule.bind(member.clock),
-      };
-      return { ...member, clock };
-    },
-  });
 }
 
 const hoursOf = (...workers: ReturnType<typeof startWorker>[]) =>
@@ -122,9 +106,13 @@ test("cancelling the last schedules together leaves nothing behind", async () =>
   expect(await all(db.keys())).toEqual(["q~queue{q}#format"]);
 });
 
-test.each([HOURLY, { cron: "0 */2 * * *" }])(
-  "after downtime one job runs, even if the program schedules $cron first",
-  async (timing) => {
+test.each([
+  { ...HOURLY, missed: ["01-01T01:00"] },
+  { cron: "0 */2 * * *", missed: ["01-01T02:00"] },
+  { cron: "0 6 * * *", missed: [] },
+])(
+  "after downtime and a change to $cron, one job runs if that has missed an occurrence",
+  async ({ missed, ...timing }) => {
     const { queue, advance, nextAt } = await setUp();
     await queue.schedule("s", "old", HOURLY);
     await advance(5 * HOUR_MS);
@@ -132,8 +120,8 @@ test.each([HOURLY, { cron: "0 */2 * * *" }])(
     const worker = startWorker(queue);
     await advance(0);
     expect([worker.jobs(), timesOf(worker), await nextAt()]).toEqual([
-      ["new"],
-      ["01-01T01:00"],
+      missed.map(() => "new"),
+      missed,
       "01-01T06:00",
     ]);
   },
@@ -196,16 +184,65 @@ test.each([
   expect(found).toEqual(times);
 });
 
+test("the search through clock changes agrees with croner's own", async () => {
+  const expressions = ["30 2 * * *", "0,30 1-3 * * *", "*/20 * * * *", "*/30 2 * * *", "0 0 * * 0"];
+  for (const timeZone of ["Europe/Berlin", "America/Santiago", "Australia/Lord_Howe"]) {
+    for (const cron of expressions) {
+      const nextAfter = await parseTiming({ cron, timeZone });
+      const twin = new Cron(cron, { timezone: timeZone, fixedTimeRule: "no-wildcard" });
+      for (const day of ["03-29", "04-05", "09-06", "10-04", "10-25"]) {
+        let timeMs = Date.parse(`2031-${day}T12:00Z`);
+        for (const endMs = timeMs + 18 * HOUR_MS; timeMs < endMs; timeMs += 50 * MINUTE_MS) {
+          const place = `${cron} in ${timeZone} after ${new Date(timeMs).toISOString()}`;
+          assert.equal(nextAfter(timeMs), twin.nextRun(new Date(timeMs))?.getTime(), place);
+        }
+      }
+    }
+  }
+});
+
 test.each([
-  [{ cron: "61 * * * *" }, "is not valid"],
-  [{ cron: "* * * * * * 2040" }, "is not valid"],
+  "0 0 12 ? * MON-FRI/2",
+  "0 0 12 ? * FRI#3",
+  "0 0 12 15 * ?",
+  "0 0 12 * * 1-5",
+  "0 0 */2 * +MON",
+  "0 0 1-31/2 * MON",
+  "0 0 */2 * *",
+  " @Daily ",
+])("%j is accepted", async (cron) => {
+  const { queue, nextAt } = await setUp();
+  await queue.schedule("s", "job", { cron, timeZone: "GMT" });
+  expect(await nextAt()).toMatch(/^01-/);
+});
+
+test.each([
+  [{ cron: "61 * * * *" }, 'not valid in its minute, "61"'],
+  [{ cron: "0 0 * * x" }, 'its weekday, "x": it contains illegal'],
+  [{ cron: "* * * *" }, "five or six fields"],
+  [{ cron: "* * * * * * 2040" }, "leave out a year"],
   [{ cron: "2040-01-01T00:00:00" }, "five or six fields"],
+  [{ cron: "0 0 * * 1, 3" }, "space in a list"],
+  [{ cron: "@every 5m" }, "is none of"],
+  [{ cron: "0 10 * * ? *" }, "EventBridge"],
+  [{ cron: "30 3 ? * MON *" }, "EventBridge"],
+  [{ cron: "0 10 * * * 2040" }, "EventBridge"],
+  [{ cron: "? 10 * * *" }, 'write "*"'],
+  [{ cron: "0 0 12 ? * 2-6" }, "Quartz"],
+  [{ cron: "0 0 12 ? * 6#3" }, "Quartz"],
+  [{ cron: "0 12 ? * 6L" }, "Quartz"],
+  [{ cron: "0 0 */2 * MON" }, "crontab"],
+  [{ cron: "0 0 1-7 * */7" }, "crontab"],
+  [{ cron: "0/5 * * * *" }, 'write "0-59/5"'],
   [{ cron: "0 0 30 2 *" }, "never occurs"],
-  [{ ...HOURLY, timeZone: "Europe/Berln" }, "timeZone must be"],
-  [{ ...HOURLY, timeZone: "" }, "timeZone must be"],
+  [{ cron: "* * 2 * 3 0#L", timeZone: "Europe/Berlin" }, "never occurs"],
+  [{ cron: `${"1,".repeat(500)}1 * * * *` }, "at most 1000"],
+  ...["Europe/Berln", "", "BST", "EST", "+02:00"].map(
+    (timeZone) => [{ ...HOURLY, timeZone }, "timeZone must be"] as [object, string],
+  ),
   [{ ...HOURLY, timezone: "UTC" }, "timezone"],
   [undefined, "cron must be"],
-])("%j is refused, and the old schedule stays", async (options, message) => {
+])("a wrong timing is refused, and the old schedule stays (%#)", async (options, message) => {
   const { queue, advance } = await setUp();
   await queue.schedule("s", "job", HOURLY);
   await advance(HOUR_MS);
@@ -283,14 +320,12 @@ test("a series goes on when its worker's clock is corrected", async () => {
   expect(timesOf(worker)).toEqual([1, 2, 3, 4].map((minute) => `01-01T00:0${minute}`));
 });
 
-test("a waiting worker corrects a schedule that a program with a clock ahead has created", async () => {
+test("a worker corrects a schedule that was created when the clock was ahead", async () => {
   const { db, queue, advance } = await setUp();
-  await queue.schedule("other", "job", { cron: "@yearly" });
-  const worker = startWorker(queue);
-  await advance(MINUTE_MS, 10_000);
   await (await openQueue(skewed(db, 400 * DAY_MS), "q")).schedule("s", "job", HOURLY);
+  const worker = startWorker(queue);
   await advance(3 * HOUR_MS, 10 * MINUTE_MS);
-  expect(hoursOf(worker).slice(-2)).toEqual([2, 3]);
+  expect(hoursOf(worker)).toEqual([1, 2, 3]);
 });
 
 test.each([-30 * DAY_MS, -8 * HOUR_MS, 30 * DAY_MS])(
@@ -308,39 +343,21 @@ test.each([-30 * DAY_MS, -8 * HOUR_MS, 30 * DAY_MS])(
   },
 );
 
-test.each([8 * HOUR_MS, 30 * DAY_MS])(
-  "a worker that is %i ms behind adds no job beside a correct one",
-  async (behindMs) => {
-    const { db, queue, advance } = await setUp();
-    await queue.schedule("s", "job", HOURLY);
-    await advance(10 * HOUR_MS);
-    const right = startWorker(queue);
-    await advance(0);
-    const wrong = startWorker(await openQueue(skewed(db, -behindMs), "q"));
-    for (const _ of range(6)) await advance(30 * MINUTE_MS);
-    expect([hoursOf(right, wrong), wrong.errors]).toEqual([[1, 11, 12, 13], []]);
+test.each([-30 * DAY_MS, -8 * HOUR_MS, 400 * DAY_MS])(
+  "on a cluster, a program whose clock is off by %i ms changes and serves a schedule on time",
+  async (offsetMs) => {
+    const { db, queue, clock, advance } = await setUp();
+    const wrong = await openQueue(
+      skewed(db, offsetMs, async () => [clock.wallMs()]),
+      "q",
+    );
+    await queue.schedule("s", "job", { cron: "30 2 * * *" });
+    await wrong.schedule("s", "job", HOURLY);
+    const workers = [startWorker(wrong), startWorker(queue)];
+    await advance(3 * HOUR_MS + MINUTE_MS, 10 * MINUTE_MS);
+    expect([hoursOf(...workers), workers[0]!.errors]).toEqual([[1, 2, 3], []]);
   },
 );
-
-test("a program whose clock is ahead can change the expression", async () => {
-  const { db, queue, advance } = await setUp();
-  await queue.schedule("s", "job", { cron: "30 2 * * *" });
-  await (await openQueue(skewed(db, DAY_MS), "q")).schedule("s", "job", HOURLY);
-  const worker = startWorker(queue);
-  await advance(MINUTE_MS, 10_000);
-  await advance(4 * HOUR_MS, 10 * MINUTE_MS);
-  expect(hoursOf(worker)).toEqual([1, 2, 3, 4]);
-});
-
-test("a worker that is a little behind runs the occurrence that a change has kept", async () => {
-  const { db, queue, advance } = await setUp();
-  await queue.schedule("s", "job", { cron: "0 1 * * *" });
-  await advance(30 * MINUTE_MS + 2_000);
-  await queue.schedule("s", "job", { cron: "0 4 * * *" });
-  const worker = startWorker(await openQueue(skewed(db, -30_000), "q"));
-  await advance(MINUTE_MS, 5_000);
-  expect(hoursOf(worker)).toEqual([1]);
-});
 
 test("a downtime has one job although the worker that ends it is a little ahead", async () => {
   const { db, queue, advance } = await setUp();
@@ -355,13 +372,17 @@ test("a downtime has one job although the worker that ends it is a little ahead"
 });
 
 test("a corrected plan has no job for the time before its expression", async () => {
-  const { db, queue, advance } = await setUp();
+  const { queue, advance, jump } = await setUp();
   await queue.schedule("s", "job", { cron: "0 1 * * *" });
   const worker = startWorker(queue);
   await advance(5 * HOUR_MS, 30 * MINUTE_MS);
-  await (await openQueue(skewed(db, DAY_MS), "q")).schedule("s", "job", HOURLY);
+  await worker.stop();
+  jump(10 * HOUR_MS);
+  await queue.schedule("s", "job", HOURLY);
+  jump(-10 * HOUR_MS);
+  const later = startWorker(queue);
   await advance(2 * HOUR_MS, 10 * MINUTE_MS);
-  expect(hoursOf(worker)).toEqual([1, 6, 7]);
+  expect(hoursOf(worker, later)).toEqual([1, 6, 7]);
 });
 
 test("after a clock that was ahead and then downtime, one job runs for the missed occurrences", async () => {
@@ -422,7 +443,7 @@ test("after a wrong clock has had several jobs, the series goes on and leaves ou
   await advance(10_000);
   await advance(5 * HOUR_MS, 15 * MINUTE_MS);
   const hours = worker.runs.map(({ occurrence }) => occurrence?.getUTCHours());
-  expect(hours).toEqual([1, 5, 6, 3, 4, 7]);
+  expect(hours).toEqual([1, 5, 6, 2, 3, 4, 7]);
 });
 
 test("a schedule that a worker cannot evaluate is reported, and blocks no other", async () => {
@@ -440,12 +461,11 @@ test("keys and schedules are stored as documented", async () => {
   const id = await queue.add("job", { key: "k", delayMs: 1 });
   await queue.schedule("s", "job", HOURLY);
   const entries = await all(db.entries());
-  const job = entries[4]!.key.slice("q~queue{q}#job#".length);
+  const job = entries[3]!.key.slice("q~queue{q}#job#".length);
   expect(job).toMatch(new RegExp(`^0+1001#${id}#0000#\\w{8}$`));
   expect(id).toMatch(/^000000003e8\w{5}6b6579\w{10}$/);
   const header = `"definedAtMs":1000,"nextMs":3600000,"plannedAtMs":1000,"served":[]}${" ".repeat(240)}`;
   expect(entries.map(({ key, value }) => [key.slice("q~queue{q}#".length), value])).toEqual([
-    ["countdown#s", ""],
     ["format", '{"format":1}'],
     [`job!key#${job}`, "k"],
     ["job!schedules", ""],

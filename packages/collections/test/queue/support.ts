@@ -2,6 +2,7 @@
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { Bitcask, type TitanStore } from "@titan/bitcask";
 import { ManualClock, MemoryFileSystem } from "@titan/bitcask/testing";
+import { ORIGIN, type Origin } from "@titan/kv-common";
 import { expect, onTestFinished } from "vitest";
 import type { JobContext, JobHandler, Queue, WorkOptions } from "../../src/queue/index.js";
 
@@ -34,6 +35,34 @@ export function intercepted(db: Db, around: (method: string, call: () => unknown
         name === "view"
           ? intercepted(member.apply(target, args), around)
           : around(String(name), () => member.apply(target, args));
+    },
+  });
+}
+
+/**
+ * The store as seen by a program whose clock differs by `offsetMs`.
+ * @param readClocks makes the store tell its time, as a cluster does
+ */
+export function skewed(
+  db: Db,
+  offsetMs: number | (() => number),
+  readClocks?: Origin["readClocks"],
+  owner = {},
+): Db {
+  return new Proxy(Object.create(db), {
+    get(_, name) {
+      const member = Reflect.get(db, name);
+      if (name === "view") {
+        return (options: object) => skewed(member.call(db, options), offsetMs, readClocks, owner);
+      }
+      if (name !== ORIGIN) return typeof member === "function" ? member.bind(db) : member;
+      const clock = {
+        wallMs: () =>
+          member.clock.wallMs() + (typeof offsetMs === "number" ? offsetMs : offsetMs()),
+        monotonicMs: () => member.clock.monotonicMs(),
+        schedule: member.clock.schedule.bind(member.clock),
+      };
+      return { ...member, clock, owner, readClocks };
     },
   });
 }
