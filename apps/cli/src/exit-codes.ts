@@ -6,7 +6,7 @@ export const EXIT = Object.freeze({
   failed: 1,
   /** An argument or an input is invalid. Nothing was sent, unless `import` says otherwise. */
   usage: 2,
-  /** The key, queue or dead letter does not exist. */
+  /** The key, queue, job or dead letter does not exist. */
   notFound: 3,
   /** No server was reachable or responded in time. A write was not applied. */
   unavailable: 4,

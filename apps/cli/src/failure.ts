@@ -65,7 +65,7 @@ const CHECK_BY_COMMAND: Readonly<Record<string, string>> = {
   token: "token list",
   access: "whoami",
   take: "scan",
-  queue: "queue dead",
+  queue: "queue jobs",
 };
 
 const ADVICE_BY_REASON: Readonly<Record<string, string>> = {

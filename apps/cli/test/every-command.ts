@@ -40,7 +40,7 @@ const LINES = {
   persist: ["persist $"],
   txn: ["txn @/txn", "!txn @/text"],
   lock: ["lock lock$ -- $"],
-  queue: ["queue dead q", "!queue stats $", "!queue retry q $"],
+  queue: ["queue dead q", "!queue stats $", "!queue retry q $", "!queue cancel q $"],
   status: ["status --hot-keys"],
   init: ["init"],
   doctor: ["!doctor"],

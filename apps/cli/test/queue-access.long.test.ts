@@ -29,7 +29,9 @@ test("a permission error names the queue's prefix, and a grant on that prefix gi
 
   await run(`role grant app read --prefix ${prefix}`, admin);
   expect(JSON.parse(await run("queue stats mails --json", token))).toMatchObject({ due: 1 });
+  expect(JSON.parse(await run("queue jobs mails --json", token))).toMatchObject({ id });
   const queue = await openQueue(db, "mails", { backoffMs: [] });
+  expect(await queue.get("k")).toBeUndefined();
   await expect(queue.add("job")).rejects.toMatchObject(refusal);
   await expect(queue.work(() => {})).rejects.toMatchObject(refusal);
 
@@ -61,5 +63,5 @@ test("a permission error names the queue's prefix, and a grant on that prefix gi
     onError: (error) => seen.push(error),
   });
   expect(seen.slice(-2)).toEqual(["keyed", "last"]);
-  expect(seen.filter((item) => item instanceof Error)).toEqual([]);
+  expect(seen.filter((item) => item instanceof Error)).toMatchObject([{ message }]);
 });

@@ -1,6 +1,11 @@
 /** `titan queue`, on the in-memory server. */
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Bitcask } from "@titan/bitcask";
+import { openShared } from "@titan/bitcask/shared";
 import { openQueue } from "@titan/collections/queue";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { titan } from "./rig.js";
 import { testClient } from "./test-client.js";
 
@@ -59,6 +64,71 @@ test.each([
   expect(await queue.stats()).toMatchObject({ due, dead: 0 });
 });
 
+test("jobs and get show jobs, escaped in text output, and remove and cancel delete them", async () => {
+  const { queue, run, json } = await setUp();
+  const plain = await queue.add(UNSAFE);
+  const id = await queue.add("later", { key: UNSAFE, delayMs: 1e9 });
+  const lines = (await run("jobs q")).stdout.split("\n").map((line) => line.split("\t"));
+  const [time, escaped] = [expect.stringMatching(/Z$/), expect.stringMatching(/^"?a\\+n[ -~]+$/)];
+  expect(lines).toEqual([
+    [plain, time, "due", "0", "", escaped],
+    [id, time, "delayed", "0", escaped, '"later"'],
+    [""],
+  ]);
+  expect(await json("jobs q --limit 1")).toMatchObject([0, { id: plain, job: UNSAFE }]);
+  expect(await json(`get q ${UNSAFE}`)).toEqual(await json("jobs q --state delayed"));
+  expect(await json(`remove q ${plain}`)).toEqual([0, { queue: "q", id: plain, removed: true }]);
+  expect(await json(`cancel q ${UNSAFE}`)).toMatchObject([0, { cancelled: true, running: false }]);
+  for (const line of [`remove q ${plain}`, `cancel q ${UNSAFE}`, `get q ${UNSAFE}`]) {
+    expect((await run(line)).code).toBe(3);
+  }
+  expect(await json("list")).toEqual([0, { queue: "q" }]);
+});
+
+test("cancel says that a running attempt continues", async () => {
+  const { queue, json } = await setUp();
+  await queue.add("job", { key: "k" });
+  const stop = new AbortController();
+  let result: unknown;
+  const handler = async () => {
+    stop.abort();
+    result = await json("cancel q k");
+    throw new Error("failed");
+  };
+  await queue.work(handler, { signal: stop.signal, onError: () => {} });
+  expect(result).toEqual([0, { queue: "q", key: "k", cancelled: false, running: true }]);
+  expect(await queue.count()).toBe(0);
+});
+
+test("retry --all counts the dead letters", async () => {
+  const { run, json } = await setUp();
+  expect((await run("retry q --all")).stdout).toBe("OK: Retried 1 dead letter\n");
+  expect(await json("retry q --all")).toEqual([0, { queue: "q", count: 0 }]);
+});
+
+test.each([
+  ["holds", Bitcask.open, false],
+  ["shares", openShared, true],
+])(
+  "--store works beside a program that %s the store",
+  async (_, open, mayWrite) => {
+    const folder = await mkdtemp(join(tmpdir(), "titan-queue-"));
+    onTestFinished(() => rm(folder, { recursive: true }));
+    const run = (line: string) => titan(["queue", ...line.split(" "), "--store", folder]);
+    const db = await open(folder);
+    const queue = await openQueue(db, "q");
+    const ids = [await queue.add("first", { key: "k" }), await queue.add("second")];
+    expect((await run("list")).stdout).toBe("q\n");
+    expect((await run("get q k")).stdout).toContain(ids[0]);
+    const { code } = await run("cancel q k");
+    expect([code === 0, await queue.count()]).toEqual([mayWrite, mayWrite ? 1 : 2]);
+    await db.close();
+    expect((await run(`remove q ${ids[1]}`)).code).toBe(0);
+    expect((await run("jobs q")).stdout).not.toContain(ids[1]);
+  },
+  60_000,
+);
+
 test.each(["stats q", "schedules q", "dead q", `retry q ${ID}`, `discard q ${ID}`])(
   "%s creates no queue",
   async (line) => {
@@ -72,7 +142,13 @@ test.each(["stats q", "schedules q", "dead q", `retry q ${ID}`, `discard q ${ID}
 test.each([
   ["discard q", 2, "needs the ID"],
   [`dead q ${ID}`, 2, "takes no ID"],
-  ["list q", 2, "stats, dead, retry or discard"],
+  ["show q", 2, "dead, retry or discard"],
+  ["list q", 2, "takes no name"],
+  ["jobs", 2, "needs the name"],
+  ["get q", 2, "needs the key"],
+  [`retry q ${ID} --all`, 2, "not both"],
+  ["discard q --all", 2, "takes no --all"],
+  ["dead q --state due", 2, "takes no --state"],
   [`stats ${UNSAFE}`, 2, "a queue's name"],
   [`retry q ${UNSAFE}`, 3, "has no dead letter"],
 ])("a wrong argument is explained (%#)", async (line, exitCode, text) => {

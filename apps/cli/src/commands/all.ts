@@ -26,7 +26,7 @@ import { registerLocate } from "./locate.js";
 import { registerLock } from "./lock.js";
 import { registerLogLevel } from "./log-level.js";
 import { registerMget } from "./mget.js";
-import { registerQueue } from "./queue.js";
+import { isBulkQueueAction, registerQueue } from "./queue.js";
 import { registerScan, registerTake, registerWatch } from "./ranges.js";
 import { registerReplication } from "./replication.js";
 import { registerRestore } from "./restore.js";
@@ -80,7 +80,7 @@ const BULK_COMMANDS = ["scan", "batch", "export", "import", "backup", "restore",
 export function isBulk(command: Command): boolean {
   const name = command.name();
   if (name === "delete") return command.getOptionValue("prefix") === true;
-  if (name === "queue") return command.args[0] === "dead" || command.args[0] === "stats";
+  if (name === "queue") return isBulkQueueAction(command);
   if (name === "mget") return command.getOptionValue("nonAtomic") === true;
   return BULK_COMMANDS.includes(name);
 }

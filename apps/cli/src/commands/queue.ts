@@ -1,141 +1,232 @@
-/** `titan queue` shows the state and schedules of a job queue, and retries or discards its dead letters. */
+/** `titan queue` shows the jobs, schedules and dead letters of a queue, and cancels or retries them. */
 
 import { Buffer } from "node:buffer";
-import type { DeadLetter, Queue, Schedule } from "@titan/collections/queue";
-import { escapeControls } from "@titan/platform";
+import type { JobState, Queue } from "@titan/collections/queue";
+import { findOwners } from "@titan/kv-common/import";
+import type { Command } from "commander";
 import { UsageError } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
-import { formatCount, formatDuration, formatTime, table } from "../output/format.js";
-import { jsonLine } from "../output/json.js";
+import { formatCount } from "../output/format.js";
 import { printable } from "../output/printable.js";
+import { PROGRESS_INTERVAL_MS } from "../output/progress.js";
 import type { CliCommand, CommandContext, Ending, Work } from "../parse/command.js";
+import {
+  type Access,
+  keyReaderOf,
+  type StoreFlags,
+  withDatabase,
+  withStoreOptions,
+} from "./database.js";
+import {
+  printDeadLetters,
+  printJob,
+  printJobs,
+  printSchedules,
+  printStats,
+} from "./queue-output.js";
 
-const ACTIONS = ["schedules", "stats", "dead", "retry", "discard"] as const;
-type Action = (typeof ACTIONS)[number];
+interface QueueFlags extends StoreFlags {
+  readonly state?: JobState;
+  readonly limit?: number;
+  readonly all?: boolean;
+}
 
-const PRINTERS = { schedules: printSchedules, stats: printStats, dead: printDeadLetters };
+interface Request extends QueueFlags {
+  /** The key or ID, or "" if the action takes none. */
+  readonly target: string;
+}
+
+interface Action {
+  readonly access: Access;
+  /** What the argument after the queue's name is, and how to find it. */
+  readonly target?: string;
+  readonly flags?: readonly (keyof QueueFlags)[];
+  readonly run: (context: CommandContext, queue: Queue, request: Request) => Ending;
+}
+
+const DEAD_LETTER = "the ID of a dead letter; 'queue dead' lists them";
+const ACTIONS = {
+  stats: { access: "read", run: printStats },
+  jobs: { access: "read", flags: ["state", "limit"], run: printJobs },
+  get: { access: "read", target: "the key of a job", run: getJob },
+  cancel: { access: "write", target: "the key of a job or a schedule", run: cancel },
+  remove: { access: "write", target: "the ID of a job; 'queue jobs' lists them", run: remove },
+  schedules: { access: "read", flags: ["limit"], run: printSchedules },
+  dead: { access: "read", flags: ["limit"], run: printDeadLetters },
+  retry: { access: "write", target: DEAD_LETTER, flags: ["all"], run: retry },
+  discard: { access: "write", target: DEAD_LETTER, run: discard },
+} satisfies Record<string, Action>;
+type ActionName = keyof typeof ACTIONS | "list";
+
+const STATES: readonly JobState[] = ["due", "delayed", "retrying", "blocked", "running"];
 
 /** With this hidden option, `openQueue` writes nothing, and refuses a queue that does not exist. */
 const EXISTING_QUEUE = { [Symbol.for("titan.existingQueue")]: true };
 
-/** The characters that `dead --json` escapes in a pipe too, as it always has. */
-const ALWAYS_ESCAPED = /[\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g;
-
 const QUEUE_HELP = `
-'dead' prints a line for each dead letter, with its ID, time, attempts, error and job separated by tabs.
-'schedules' does so for each schedule, with its key, next time, expression, time zone and job.
-Control characters are escaped as by 'titan scan'.
+Actions:
+  list              print the name of each queue
+  stats NAME        count the jobs and dead letters
+  jobs NAME         print each job's ID, due time, state, attempts, key and contents
+  get NAME KEY      print the job with this key
+  cancel NAME KEY   cancel the job or the schedule with this key; a running attempt is the last
+  remove NAME ID    delete a job that is not running
+  schedules NAME    print each schedule's key, next time, expression, time zone and job
+  dead NAME         print each dead letter's ID, time, attempts, error and job
+  retry NAME ID     run a dead letter again, or all of them with --all
+  discard NAME ID   delete a dead letter
+
+Fields are separated by tabs. Control characters are escaped as by 'titan scan'.
 
 Examples:
   titan queue stats mails --json
-  titan queue schedules reports
+  titan queue jobs mails --state retrying --limit 20
+  titan queue cancel reminders trial:ada --store ./data
   titan queue dead '{shop}receipts'
-  titan queue retry mails 1a2b3c4d5e6000007f3a9c01d24be856
+  titan queue retry mails --all
 `;
 
 export function registerQueue(program: CliCommand): void {
-  program
-    .define("queue", "<action> <name> [id]", "inspect a job queue and its dead letters")
+  const command = program
+    .define("queue", "<action> [name] [key|id]", "inspect and repair a job queue")
     .description(
-      "Lists the schedules of a queue (schedules), counts its jobs (stats), lists its dead letters " +
-        "(dead), or runs one again (retry) or deletes it (discard). Exits with 3 if the queue or the dead letter does not exist.",
+      "Shows the jobs, schedules and dead letters of a queue, and cancels or retries them. " +
+        "Exits with 3 if the queue, job or dead letter does not exist, or if the job to delete is running.",
     )
-    .choiceArgument("<action>", "the action", ACTIONS, "queue")
-    .argument("<name>", "the name of the queue, including any {tag}")
-    .argument("[id]", "retry, discard: the ID of the dead letter")
-    .examples(QUEUE_HELP)
-    .plan(planQueue);
+    .choiceArgument("<action>", "the action", ["list", ...Object.keys(ACTIONS)], "queue")
+    .argument("[name]", "the name of the queue, including any {tag}")
+    .argument("[key|id]", "get, cancel: a key; remove, retry, discard: an ID")
+    .choiceOption("--state <state>", "jobs: only those in this state", STATES)
+    .countOption("-n, --limit <count>", "jobs, schedules, dead: stop after this many")
+    .option("--all", "retry: every dead letter");
+  withStoreOptions(command).examples(QUEUE_HELP).plan(planQueue);
 }
 
-function planQueue(action: Action, name: string, id: string | undefined): Work {
-  if (action !== "retry" && action !== "discard") {
-    if (id !== undefined) throw new UsageError(`queue ${action} takes no ID`);
-    return withQueue(name, PRINTERS[action]);
-  }
-  if (id === undefined) {
-    throw new UsageError(`queue ${action} needs the ID of a dead letter; 'queue dead' lists them`);
-  }
-  return withQueue(name, async ({ call, print }, queue) => {
-    const isFound = await queue[action](id, call);
-    const [field, verb] = action === "retry" ? ["retried", "Retried"] : ["discarded", "Discarded"];
-    const result = { queue: name, id, [field]: isFound };
-    if (isFound) return print.done(`${verb} the dead letter ${id}`, result);
-    await print.remark(
-      `Queue '${name}' has no dead letter '${printable(Buffer.from(id))}'`,
-      result,
-    );
-    return EXIT.notFound;
-  });
+/** Whether a parsed `titan queue` reads or writes any number of keys. */
+export function isBulkQueueAction(command: Command): boolean {
+  const isListing = ["list", "stats", "jobs", "remove", "dead"].includes(command.args[0] ?? "");
+  return isListing || command.getOptionValue("all") === true;
 }
 
-function withQueue(name: string, use: (context: CommandContext, queue: Queue) => Ending): Work {
-  return async (context) => {
-    const { client, call, print } = context;
+function planQueue(
+  actionName: ActionName,
+  name: string | undefined,
+  target: string | undefined,
+  flags: QueueFlags,
+): Work {
+  const action: Action | undefined = actionName === "list" ? undefined : ACTIONS[actionName];
+  const refusal = (problem: string): UsageError => new UsageError(`queue ${actionName} ${problem}`);
+  for (const flag of ["state", "limit", "all"] as const) {
+    if (flags[flag] !== undefined && !action?.flags?.includes(flag))
+      throw refusal(`takes no --${flag}`);
+  }
+  if (action === undefined) {
+    if (name !== undefined) throw refusal("takes no name; 'queue jobs' lists the jobs of a queue");
+    return (context) => listQueues(context, flags);
+  }
+  if (name === undefined) throw refusal("needs the name of a queue; 'queue list' lists them");
+  const wanted = flags.all === true ? undefined : action.target;
+  if (wanted === undefined && target !== undefined) {
+    throw refusal(flags.all === true ? "takes an ID or --all, not both" : "takes no ID or key");
+  }
+  if (wanted !== undefined && target === undefined) throw refusal(`needs ${wanted}`);
+  return (context) => runAction(context, action, name, { ...flags, target: target ?? "" });
+}
+
+function runAction(
+  context: CommandContext,
+  action: Action,
+  name: string,
+  request: Request,
+): Ending {
+  return withDatabase(context, request, action.access, async (db) => {
+    const { call, print } = context;
     // Other commands do not need to load this package.
     const { openQueue } = await import("@titan/collections/queue");
     let queue: Queue;
     try {
-      queue = await openQueue(client, name, { ...call, ...EXISTING_QUEUE });
+      queue = await openQueue(db, name, { ...call, ...EXISTING_QUEUE });
     } catch (error) {
       if (error instanceof TypeError) throw new UsageError(printable(Buffer.from(error.message)));
       if ((error as { code?: string }).code !== "COLLECTION_DEFINITION_CHANGED") throw error;
-      const text = `Queue '${name}' not found; check its {tag} and --keyspace`;
+      const place = request.store === undefined ? "--keyspace" : "--store";
+      const text = `Queue '${name}' not found; check its {tag} and ${place}`;
       await print.remark(text, { queue: name, found: false });
       return EXIT.notFound;
     }
-    return use(context, queue);
+    return action.run(context, queue, request);
+  });
+}
+
+function listQueues(context: CommandContext, flags: StoreFlags): Ending {
+  return withDatabase(context, flags, "read", async (db) => {
+    const { owners } = await findOwners(keyReaderOf(db, context), {});
+    const queues = owners.filter(({ kind }) => kind === "queue");
+    for (const { name } of queues) await context.print.answer({ queue: name }, () => `${name}\n`);
+    if (queues.length === 0) await context.print.hint("no queues");
+  });
+}
+
+async function getJob(context: CommandContext, queue: Queue, { target: key }: Request): Ending {
+  const job = await queue.get(key, context.call);
+  if (job !== undefined) return printJob(context, job);
+  return notFound(context, queue, `job with the key ${quoted(key)}`, { key, found: false });
+}
+
+async function cancel(context: CommandContext, queue: Queue, { target: key }: Request): Ending {
+  const { call, print } = context;
+  const cancelled = await queue.cancel(key, call);
+  const running = (await queue.get(key, call))?.state === "running";
+  const result = { key, cancelled, running };
+  if (!cancelled && !running) {
+    return notFound(context, queue, `job or schedule with the key ${quoted(key)}`, result);
+  }
+  const rest = running ? "; its running attempt continues, and is the last" : "";
+  await print.done(`Cancelled ${quoted(key)}${rest}`, { queue: queue.name, ...result });
+}
+
+async function remove(context: CommandContext, queue: Queue, { target: id }: Request): Ending {
+  const removed = await queue.remove(id, context.call);
+  if (!removed) return notFound(context, queue, `waiting job ${quoted(id)}`, { id, removed });
+  await context.print.done(`Removed the job ${id}`, { queue: queue.name, id, removed });
+}
+
+async function retry(context: CommandContext, queue: Queue, { target: id, all }: Request): Ending {
+  if (all === true) return retryAll(context, queue);
+  const retried = await queue.retry(id, context.call);
+  if (!retried) return notFound(context, queue, `dead letter ${quoted(id)}`, { id, retried });
+  await context.print.done(`Retried the dead letter ${id}`, { queue: queue.name, id, retried });
+}
+
+async function retryAll({ call, ports, print }: CommandContext, queue: Queue): Ending {
+  const text = (count: number): string =>
+    `Retried ${formatCount(count)} dead ${count === 1 ? "letter" : "letters"}`;
+  let shownAtMs = ports.clock.monotonicMs();
+  const onProgress = (count: number): void => {
+    if (ports.clock.monotonicMs() - shownAtMs < PROGRESS_INTERVAL_MS) return;
+    shownAtMs = ports.clock.monotonicMs();
+    void print.status(text(count));
   };
+  const count = await queue.retryAll({ ...call, onProgress }).finally(() => print.status(""));
+  await print.done(text(count), { queue: queue.name, count });
 }
 
-async function printStats({ call, print }: CommandContext, queue: Queue): Ending {
-  const stats = await queue.stats(call);
-  const { due, delayedOrRunning, dead, oldestWaitMs } = stats;
-  const head = ["DUE", "DELAYED OR RUNNING", "DEAD", "OLDEST WAIT"];
-  const counts = [due, delayedOrRunning, dead].map((count) => formatCount(count));
-  const row = [...counts, due === 0 ? "-" : formatDuration(oldestWaitMs)];
-  await print.answer({ queue: queue.name, ...stats }, (colors) => table(head, [row], colors));
+async function discard(context: CommandContext, queue: Queue, { target: id }: Request): Ending {
+  const discarded = await queue.discard(id, context.call);
+  if (!discarded) return notFound(context, queue, `dead letter ${quoted(id)}`, { id, discarded });
+  await context.print.done(`Discarded the dead letter ${id}`, { queue: queue.name, id, discarded });
 }
 
-async function printSchedules({ call, print }: CommandContext, queue: Queue): Ending {
-  let isEmpty = true;
-  for await (const schedule of queue.schedules(call)) {
-    isEmpty = false;
-    const { key, nextAt, cron, timeZone, json } = schedule;
-    const field = (text: string): string => printable(Buffer.from(text));
-    const fields = [formatTime(nextAt.getTime()), ...[cron, timeZone, json].map(field)].join("\t");
-    await print.streams.write(
-      print.isJson
-        ? jsonWithJob(schedule, print.streams.isTerminal)
-        : print.render(({ cyan }) => `${cyan(field(key))}\t${fields}\n`),
-    );
-  }
-  if (isEmpty) await print.hint("no schedules");
+async function notFound(
+  { print }: CommandContext,
+  { name }: Queue,
+  what: string,
+  json: object,
+): Ending {
+  await print.remark(`Queue '${name}' has no ${what}`, { queue: name, ...json });
+  return EXIT.notFound;
 }
 
-async function printDeadLetters({ call, print }: CommandContext, queue: Queue): Ending {
-  let isEmpty = true;
-  for await (const letter of queue.deadLetters(call)) {
-    isEmpty = false;
-    const { id, failedAt, attempts, error, json } = letter;
-    const time = formatTime(failedAt.getTime());
-    const texts = [error, json].map((text) => printable(Buffer.from(text)));
-    const fields = [time, attempts, ...texts].join("\t");
-    await print.streams.write(
-      print.isJson
-        ? jsonWithJob(letter, print.streams.isTerminal)
-        : print.render(({ cyan }) => `${cyan(id)}\t${fields}\n`),
-    );
-  }
-  if (isEmpty) await print.hint("no dead letters");
-}
-
-/** A job that is nested too deeply to be written as JSON is left out. Its text is still in `json`. */
-function jsonWithJob(item: DeadLetter<unknown> | Schedule<unknown>, isTerminal: boolean): string {
-  let line: string;
-  try {
-    line = jsonLine(item, isTerminal);
-  } catch {
-    line = jsonLine({ ...item, job: undefined }, isTerminal);
-  }
-  return line.replace(ALWAYS_ESCAPED, (character) => escapeControls(character));
+function quoted(text: string): string {
+  return `'${printable(Buffer.from(text))}'`;
 }
