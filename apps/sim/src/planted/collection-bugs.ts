@@ -59,7 +59,6 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = inPart("collections", [
     before: "this.#isHandling = true;",
     after:
       "if (this.#plan.interruptions > 0) return void (await this.#move(() => [])); this.#isHandling = true;",
-    appliesTo: hasClockJump,
   },
   {
     name: "job-is-added-outside-its-transaction",

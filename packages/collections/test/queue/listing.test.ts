@@ -53,13 +53,22 @@ async function pages<T>(list: (options: ListOptions) => AsyncIterable<T>, at: (i
 test("jobs, dead letters and schedules can be read in pages", async () => {
   const { queue } = await setUp({ backoffMs: [] });
   for (const job of range(90)) await queue.add(job, { key: job % 2 ? `k${job}` : undefined });
-  const jobs = await pages(queue.jobs, ({ cursor }) => cursor);
+  const jobs = await pages(
+    (page) => queue.jobs(page),
+    ({ cursor }) => cursor,
+  );
   expect(jobs.map(({ job }) => job)).toEqual(range(90));
   await drain(queue, fail, 30);
-  const letters = await pages(queue.deadLetters, ({ id }) => id);
+  const letters = await pages(
+    (page) => queue.deadLetters(page),
+    ({ id }) => id,
+  );
   expect(letters).toMatchObject(range(90).map((job) => ({ job, error: "Error: failed" })));
   for (const job of range(90)) await queue.schedule(`s${100 + job}`, job, { cron: "@daily" });
-  const schedules = await pages(queue.schedules, ({ key }) => key);
+  const schedules = await pages(
+    (page) => queue.schedules(page),
+    ({ key }) => key,
+  );
   expect(schedules.map(({ job }) => job)).toEqual(range(90));
 });
 
