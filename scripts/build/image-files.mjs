@@ -18,6 +18,8 @@ import { ROOT } from "../toolchain.mjs";
 const SERVER = join(ROOT, "apps/node");
 const UNUSED =
   /^(node_modules|tests?|docs|browser|benchmarks?|build\/(esm|esnext))$|\.(map|md|[cm]?ts)$/;
+/** Large entry points that no program loads: Titan's for applications, and OpenTelemetry's drafts. */
+const UNUSED_ENTRIES = /^dist\/((fetch|sim|testing)$|experimental_|index-incubating)/;
 const LEGAL = /^(licen[cs]e|notice)/i;
 const OWN = /^($|bin|dist|package\.json)/;
 
@@ -85,9 +87,11 @@ for (const [destination, source] of packages) {
   }
   const isNeeded = (path) =>
     LEGAL.test(path) || (!UNUSED.test(path) && (!name.startsWith("@titan/") || OWN.test(path)));
+  const isUnusedEntry = (path) =>
+    /^@titan\/|\/semantic-conventions$/.test(name) && UNUSED_ENTRIES.test(path);
   cpSync(source, destination, {
     recursive: true,
-    filter: (path) => isNeeded(relative(source, path)),
+    filter: (path) => isNeeded(relative(source, path)) && !isUnusedEntry(relative(source, path)),
   });
 }
 for (const file of [
