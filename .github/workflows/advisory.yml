@@ -65,8 +65,8 @@ jobs:
       - run: docker build --file deploy/docker/Dockerfile --tag titan .
       - name: Write and read a key
         run: |
-          docker run --detach --name titan --read-only --tmpfs /tmp titan
-          docker exec titan titan doctor --wait 2m
+          docker run --detach --name titan --read-only --tmpfs /tmp titan --insecure
+          docker exec titan titan init
           docker exec titan titan put greeting hello
           test "$(docker exec titan titan get greeting)" = hello
       - if: failure()

@@ -32,6 +32,14 @@ services:
     extends: { file: compose.yaml, service: node3 }
     image: titan-dev-node3
 
+  init:
+    extends: { file: compose.yaml, service: init }
+    image: titan-dev-node1
+
+  after-init:
+    extends: { file: compose.yaml, service: after-init }
+    image: titan-dev-node1
+
   cli:
     profiles: [cli]
     image: titan-dev-node1
@@ -55,5 +63,6 @@ volumes:
   node1:
   node2:
   node3:
+  init:
   prometheus:
   grafana:

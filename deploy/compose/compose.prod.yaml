@@ -1,7 +1,7 @@
 # Three nodes with TLS and access control, a read-only root and no capabilities:
 #
-#   docker compose -f deploy/compose/compose.prod.yaml up --build --wait
-#   docker compose -f deploy/compose/compose.prod.yaml exec node1 titan status
+#   docker compose -f deploy/compose/compose.prod.yaml up --build -d
+#   docker compose -f deploy/compose/compose.prod.yaml exec node1 titan init   (only for a new cluster)
 #
 # The service `secrets` creates the certificates and the root token. See docs/operate/containers.md.
 name: titan-prod
@@ -17,6 +17,8 @@ x-node: &node
     secrets: { condition: service_completed_successfully }
   volumes: ["secrets:/secrets:ro"]
   environment:
+    # compose.yaml, which the nodes extend, sets it.
+    TITAN_INSECURE: "false"
     # An existing cluster keeps its shards, and logs how to turn automatic splits on.
     TITAN_SHARDS: ${TITAN_SHARDS:-auto}
     TITAN_TLS_CA_FILE: /secrets/ca.crt

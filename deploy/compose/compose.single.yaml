@@ -12,5 +12,12 @@ services:
     environment:
       TITAN_PEERS: ""
 
+  init:
+    extends: { file: compose.yaml, service: init }
+
+  after-init:
+    extends: { file: compose.yaml, service: after-init }
+
 volumes:
   node1:
+  init:

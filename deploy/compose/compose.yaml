@@ -7,7 +7,10 @@
 # proxy for nginx, and --profile monitoring for Prometheus and Grafana. See docs/operate/containers.md.
 # DistKV's names for these profiles, with-proxy and with-monitoring, work too.
 #
-# The cluster is created once all three nodes run with empty volumes. After that they can start in any
+# Any container of the Compose network, and any user of this machine, can read and delete all data.
+# compose.prod.yaml has TLS and access control.
+#
+# The service `init` creates the cluster at the first start. After that the nodes can start in any
 # order. A node that returns without its volume is refused, and logs how to replace it.
 name: titan
 
@@ -22,6 +25,8 @@ x-node: &node
   # It is also the default of --max-memory. Without it, each node would plan with the whole machine.
   mem_limit: ${NODE_MEMORY:-1g}
   environment:
+    # The ports are published only on loopback.
+    TITAN_INSECURE: "true"
     TITAN_PEERS: node1@node1:7420@node1:7421,node2@node2:7420@node2:7421,node3@node3:7420@node3:7421
     # `auto` is recommended for a new cluster. Empty means 16.
     TITAN_SHARDS: ${TITAN_SHARDS:-}
@@ -51,6 +56,27 @@ services:
     hostname: node3
     ports: ["127.0.0.1:7424:7420", "127.0.0.1:7442:7440", "127.0.0.1:7462:7460"]
     volumes: ["node3:/data"]
+
+  # Every `up` starts this again. Its volume records the first success, so that nodes that have lost
+  # their data are not given a new cluster.
+  init:
+    image: titan
+    pull_policy: never
+    init: true
+    command: [sh, -c, "test -f /data/done || { titan init --wait 5m && echo >/data/done; }"]
+    healthcheck: { disable: true }
+    environment:
+      TITAN_ENDPOINTS: node1:7420
+    volumes: ["init:/data"]
+
+  # This has no container. `up --wait` counts the exit of a service as a failure, unless another
+  # service depends on that exit.
+  after-init:
+    image: titan
+    pull_policy: never
+    deploy: { replicas: 0 }
+    depends_on:
+      init: { condition: service_completed_successfully }
 
   nginx:
     profiles: [proxy, with-proxy]
@@ -93,5 +119,6 @@ volumes:
   node1:
   node2:
   node3:
+  init:
   prometheus:
   grafana:

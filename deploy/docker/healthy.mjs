@@ -70,6 +70,6 @@ call.on("data", (chunk) => answer.push(chunk));
 call.once("error", (error) => fail(error.message));
 call.once("end", () => {
   if (Buffer.concat(answer).equals(SERVING)) process.exit(0);
-  fail("it is starting or stopping");
+  fail("it is starting or stopping, or is empty and waits for titan init; its log says which");
 });
 call.end(EVERYTHING);

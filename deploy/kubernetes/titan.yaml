@@ -1,4 +1,6 @@
 # Generated from the Helm chart by `node apps/node/scripts/suite.mjs chart --update`.
+# The pods wait for the Secrets titan-tls and titan-root; see docs/operate/kubernetes.md.
+# For a new cluster, then run: kubectl exec --namespace titan titan-0 -- titan init
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -37,6 +39,7 @@ data:
       "httpAddr": "0.0.0.0:7480",
       "join": "titan.titan.svc.cluster.local:7420",
       "raftAddr": "0.0.0.0:7421",
+      "rootTokenFile": "/etc/titan/access/token",
       "shards": "auto"
     }
 kind: ConfigMap
@@ -125,6 +128,7 @@ spec:
             "httpAddr": "0.0.0.0:7480",
             "join": "titan.titan.svc.cluster.local:7420",
             "raftAddr": "0.0.0.0:7421",
+            "rootTokenFile": "/etc/titan/access/token",
             "shards": "auto"
           }
       labels:
@@ -168,6 +172,14 @@ spec:
           value: $(TITAN_NODE_ID).titan-peers.titan.svc.cluster.local:7421
         - name: TITAN_ENDPOINTS
           value: $(TITAN_NODE_ID).titan-peers.titan.svc.cluster.local:7420
+        - name: TITAN_TLS_CA_FILE
+          value: /etc/titan/tls/ca.crt
+        - name: TITAN_TLS_CERT_FILE
+          value: /etc/titan/tls/tls.crt
+        - name: TITAN_TLS_KEY_FILE
+          value: /etc/titan/tls/tls.key
+        - name: TITAN_TOKEN_FILE
+          value: /etc/titan/access/token
         image: ghcr.io/titan-kv/titan:0.9.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
@@ -223,6 +235,12 @@ spec:
         - mountPath: /etc/titan/config
           name: config
           readOnly: true
+        - mountPath: /etc/titan/access
+          name: access
+          readOnly: true
+        - mountPath: /etc/titan/tls
+          name: tls
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 1000
@@ -255,6 +273,12 @@ spec:
       - configMap:
           name: titan
         name: config
+      - name: access
+        secret:
+          secretName: titan-root
+      - name: tls
+        secret:
+          secretName: titan-tls
   volumeClaimTemplates:
   - apiVersion: v1
     kind: PersistentVolumeClaim

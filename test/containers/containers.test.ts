@@ -1,6 +1,14 @@
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { createServer, type IncomingMessage } from "node:http";
 import { createServer as createHttp2Server } from "node:http2";
 import { request } from "node:https";
@@ -21,6 +29,7 @@ import {
 import { buildah, buildImage, type Image, ROOT, run, SANDBOX, standIn } from "./images.js";
 
 const NODES = ["node1", "node2", "node3"];
+const INIT = ["init", "after-init"];
 const JSON_TYPE = { "content-type": "application/json" };
 const started: Container[] = [];
 let titan: ReturnType<typeof buildImage>;
@@ -61,6 +70,16 @@ async function healthy(...nodes: Container[]): Promise<void> {
   }
 }
 
+async function initialize(project: Project): Promise<void> {
+  expect(await start(project, "init").exitCode).toBe(0);
+}
+
+async function expectEmpty(node: Container): Promise<void> {
+  await eventually(() => expect(node.log).toContain("titan init"));
+  await expect(node.exec("titan", "get", "greeting")).rejects.toThrow("this node is empty");
+  await expect(node.exec(...titan.Healthcheck!.Test.slice(1))).rejects.toThrow("titan init");
+}
+
 async function expectScraped(): Promise<void> {
   const api = async (path: string) => (await fetch(`http://prometheus:9090/api/v1/${path}`)).text();
   await eventually(async () =>
@@ -94,8 +113,8 @@ test.each(["compose", "compose.single", "compose.dev", "compose.prod"])(
 );
 
 test.each([
-  ["compose.yaml", "proxy", ["nginx"]],
-  ["compose.yaml", "monitoring", ["grafana", "prometheus"]],
+  ["compose.yaml", "proxy", [...INIT, "nginx"]],
+  ["compose.yaml", "monitoring", [...INIT, "grafana", "prometheus"]],
   ["compose.prod.yaml", "monitoring", ["grafana", "prometheus", "secrets"]],
 ])("%s has the profile %s under DistKV's name too", (file, profile, added) => {
   for (const name of [profile, `with-${profile}`]) {
@@ -104,11 +123,22 @@ test.each([
   }
 });
 
-test("without a profile, compose.yaml keeps its released services, ports and volumes", () => {
+test.each(["compose", "compose.single", "compose.dev"])(
+  "in %s.yaml, a service depends on the exit of init, so that `up --wait` accepts it",
+  (name) => {
+    const { services } = compose(`${name}.yaml`);
+    const conditions = Object.values(services).map((one) => one.depends_on?.["init"]?.condition);
+    expect(conditions).toContain("service_completed_successfully");
+  },
+);
+
+test("without a profile, compose.yaml keeps its released nodes, ports and volumes", () => {
   const { name, services } = compose("compose.yaml");
-  const summary = Object.entries(services).map(
-    ([id, { ports, volumes }]) => `${id} ${ports?.[0]?.published} ${name}_${volumes?.[0]?.source}`,
-  );
+  expect(new Set(Object.keys(services))).toEqual(new Set([...NODES, ...INIT]));
+  const summary = NODES.map((id) => {
+    const { ports, volumes } = services[id]!;
+    return `${id} ${ports?.[0]?.published} ${name}_${volumes?.[0]?.source}`;
+  });
   expect(summary).toEqual([
     "node1 7420 titan_node1",
     "node2 7422 titan_node2",
@@ -120,17 +150,36 @@ test("a single node runs as an arbitrary user on a read-only root file system, a
   const project = compose("compose.single.yaml");
   const user = "54321:54321";
   const first = start(project, "node1", { user });
+  await initialize(project);
   await healthy(first);
   await expect(first.exec("sh", "-c", ": >/file")).rejects.toThrow("Read-only");
   await first.exec("titan", "put", "greeting", "hello");
   await first.exec("titan", "backup", "/tmp/backup");
   expect(await (await fetch("http://node1:7440/")).text()).toContain("console.js");
-  expect(first.log).toMatch(/0.0.0.0:7440.*without access control/);
   expect(await first.stop()).toBe(0);
   expect(statSync(join(volumeOf(project, "node1"), "node.json")).uid).toBe(54321);
   const second = start(project, "node1", { user });
   await healthy(second);
   expect(await second.exec("titan", "get", "greeting")).toBe("hello");
+});
+
+test("a node that has lost its volume stays empty, although the next `up` starts init again", async () => {
+  const project = { ...compose("compose.single.yaml"), name: "lost" };
+  const first = start(project, "node1");
+  await initialize(project);
+  expect(await first.stop()).toBe(0);
+  rmSync(volumeOf(project, "node1"), { recursive: true });
+  const second = start(project, "node1");
+  await initialize(project);
+  await expectEmpty(second);
+});
+
+test("the image alone refuses to start, and names both ways out", async () => {
+  const volumes = [{ type: "volume", source: "node1", target: "/data" }];
+  const node = start({ name: "bare", services: { node1: { volumes } } }, "node1");
+  expect(await node.exitCode).toBe(2);
+  expect(node.log).toContain("--insecure");
+  expect(node.log).toContain("titan certs");
 });
 
 test("buildah accepts the platform of the Dockerfile's first stage", () => {
@@ -144,22 +193,25 @@ test("buildah accepts the platform of the Dockerfile's first stage", () => {
 
 test("the guide's first commands work in a container that has only just started", async () => {
   const guide = readFileSync(join(ROOT, "docs/operate/containers.md"), "utf8");
-  const node = start({ ...compose("compose.single.yaml"), name: "guide" }, "node1");
+  const command = /^ +titan (--.*)/m.exec(guide)?.[1]?.split(" ") ?? [];
+  const volumes = [{ type: "volume", source: "titan", target: "/data" }];
+  const node = start({ name: "guide", services: { node1: { command, volumes } } }, "node1");
   await eventually(() => expect(node.log).not.toBe(""));
-  for (const command of guide.match(/(?<=^docker exec titan ).*/gm) ?? []) {
-    await node.exec("sh", "-c", command);
+  for (const line of guide.match(/(?<=^docker exec titan ).*/gm) ?? []) {
+    await node.exec("sh", "-c", line);
   }
   expect(await node.exec("titan", "get", "greeting")).toBe("hello");
 });
 
-test("distkv's commands and variables start a cluster, and its seeds alone are refused", async () => {
-  const services = { node1: {}, node2: {} };
-  const project = { name: "distkv", services };
+test("distkv's commands and variables start a cluster, and its seeds alone create none", async () => {
+  const trusting = { environment: { TITAN_INSECURE: "true" } };
+  const project = { name: "distkv", services: { node1: trusting, node2: trusting } };
   const data = (source: string) => [{ type: "volume", source, target: "/data" }];
   const environment = { SEED_NODES: "node1:8081" };
   const unaware = start(project, "node2", { volumes: data("node2"), environment });
-  expect(await unaware.exitCode).toBe(2);
+  await expectEmpty(unaware);
   expect(unaware.log).toContain("--compat distkv");
+  expect(await unaware.stop()).toBe(0);
   const command = ["./distkv-server", "-node-id=first", "-address=0.0.0.0:8081"];
   const first = start(project, "node1", { volumes: data("node1"), command });
   const second = start(project, "node2", {
@@ -214,6 +266,7 @@ test("the development nodes export traces by each OTLP protocol", async () => {
     { OTEL_EXPORTER_OTLP_PROTOCOL: "grpc", OTEL_EXPORTER_OTLP_ENDPOINT: "http://jaeger:4317" },
   ];
   const nodes = variables.map((environment, at) => start(project, NODES[at]!, { environment }));
+  await initialize(project);
   await healthy(...nodes);
   for (const name of NODES) await connect(`${name}:7420`).put("traced", name);
   // A stop flushes the spans.
@@ -232,6 +285,7 @@ test("nginx and Prometheus work with the shipped configuration files", async () 
   onTestFinished(async () => void (await stopNames()));
   const command = [...project.services["nginx"]!.command!, "-c", "/etc/nginx/nginx.conf"];
   start(project, "nginx", { command });
+  await initialize(project);
   await healthy(...nodes);
   await eventually(async () => expect((await fetch("http://nginx:8090/health")).status).toBe(200));
   await stopNames();
@@ -276,6 +330,8 @@ test("the production nodes require TLS and a token, and load a renewed certifica
   const [ca, token] = [secret("ca.crt"), secret("root.token")];
   const nodes = NODES.map((name) => start(project, name));
   start(project, "prometheus");
+  await expectEmpty(nodes[0]!);
+  await nodes[0]!.exec("titan", "init");
   await healthy(...nodes);
   await nodes[0]!.exec("titan", "put", "greeting", "hello");
   await expect(connect("node1:7420").get("greeting")).rejects.toThrow("requires TLS");
@@ -291,6 +347,14 @@ test("the production nodes require TLS and a token, and load a renewed certifica
   const [response] = (await once(call, "response")) as [IncomingMessage];
   expect(await json(response)).toMatchObject({ accessMode: "on", isAdmin: true });
   await expectScraped();
+});
+
+test("a production node does not inherit the development file's trust in the network", async () => {
+  const project = { ...compose("compose.prod.yaml"), name: "without-token" };
+  expect(await start(project, "secrets").exitCode).toBe(0);
+  const node = start(project, "node1", { environment: { TITAN_ROOT_TOKEN_FILE: "" } });
+  expect(await node.exitCode).toBe(2);
+  expect(node.log).toContain("--insecure");
 });
 
 test("systemd accepts the unit, and titan-node accepts its command line", () => {

@@ -11,12 +11,13 @@ import { promisify } from "node:util";
 import { type Image, ROOT, run, SANDBOX } from "./images.js";
 
 /** The first host is the one on which the tests themselves run. */
-const HOSTS = ["jaeger", "node1", "node2", "node3", "nginx", "prometheus", "secrets"];
+const HOSTS = ["jaeger", "node1", "node2", "node3", "nginx", "prometheus", "secrets", "init"];
 export const addressOf = (host: string): string => `192.0.2.${HOSTS.indexOf(host) + 1}`;
 
 export interface Service {
   readonly image?: string;
   readonly build?: object;
+  readonly depends_on?: Record<string, { condition: string }>;
   readonly user?: string;
   readonly mem_limit?: string;
   readonly command?: string[] | null;

@@ -4,7 +4,10 @@ set -euo pipefail
 
 SUITE=$(cd "$(dirname "$0")" && pwd)
 CHECKOUT=$(cd "$SUITE/../.." && pwd)
-ALL_STEPS=(build kubernetes systemd template docker compose dockerfile)
+ALL_STEPS=(build kubernetes systemd template docker compose upgrade-{kubernetes,systemd,compose} dockerfile)
+# The last release, from which the scenarios upgrade.
+RELEASE_VERSION=0.8.0
+RELEASE_COMMIT=9f12b701c
 source "$SUITE/host/system.sh"
 source "$SUITE/host/images.sh"
 source "$SUITE/host/disk.sh"
@@ -33,8 +36,8 @@ main() {
   cd "$directory"
   for step in "$@"; do
     case $step in
-      build) build_disk kubernetes images packages ;;
-      build-systemd) build_disk packages ;;
+      build) build_disk kubernetes release images packages ;;
+      build-systemd) build_disk release packages ;;
       dockerfile) build_whole_dockerfile ;;
       *)
         run_scenario "$step"

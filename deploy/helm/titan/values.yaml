@@ -35,7 +35,7 @@ settings: {}
 env: []
 # CPU and memory of a node.
 resources: {"requests": {"cpu": "500m", "memory": "2Gi"}, "limits": {"memory": "2Gi"}}
-# CPU and memory of the backup, restorer, scale-down and test pods.
+# CPU and memory of the init, backup, restorer, scale-down and test pods.
 jobResources: {"requests": {"cpu": "100m", "memory": "256Mi"}, "limits": {"memory": "1Gi"}}
 # User, group and volume group of all pods. `false` leaves them to the platform, as OpenShift requires.
 # @schema {"type": ["integer", "boolean"], "minimum": 1, "not": {"const": true}}
@@ -80,6 +80,10 @@ autoscaling:
   # @schema {"minimum": 1}
   cpuPercent: 140
 
+init:
+  # Create the cluster with a Job that runs `titan init`. Only an installation has it, and no upgrade.
+  enabled: true
+
 # If no pod is ready, let `helm upgrade` replace all pods at once, since a rolling update would stall.
 recreateWhenDown: true
 
@@ -91,6 +95,9 @@ scaleDown:
   timeout: "4m"
   # Allow scaling down to fewer nodes than the replication factor.
   allowFewerReplicas: false
+
+# State that the network is trusted. Without this, the chart requires both `tls` and `access`.
+insecure: false
 
 tls:
   # Secret with `tls.crt`, `tls.key` and `ca.crt`. Enables TLS.

@@ -37,6 +37,12 @@ add_kubernetes() {
   cp --link --dereference kubernetes/bin/{kube*,helm,coredns} root/usr/local/bin/
 }
 
+# The programs and deployment files of the last release.
+add_release() {
+  install_once release
+  cp --archive --link release root/opt/
+}
+
 add_images() {
   install_once base
   install_once images

@@ -26,7 +26,7 @@ install_images() {
 
 # Saves the images for Docker and for Kubernetes in two subdirectories of the given one.
 export_images() {
-  local directory=$1 version image
+  local directory=$1 version image released=registry.example.com/titan:$RELEASE_VERSION
   version=$(node --print 'require(process.argv[1]).version' "$CHECKOUT/package.json")
   # This is the name in the Kubernetes guide.
   image=registry.example.com/titan:$version
@@ -35,12 +35,16 @@ export_images() {
   image_of localhost/titan-files:latest image-files
   builder build --pull-never --build-context "files=$PWD/image-files" --tag "$image" \
     "$CHECKOUT/deploy/docker"
+  builder build --pull-never --build-context "files=$PWD/release/files" --tag "$released" \
+    release/deploy/docker
   mkdir -p "$directory"/{docker,kubernetes}
   save_image "$BASE_IMAGE" "$directory/docker/base.tar"
   save_image localhost/titan-files:latest "$directory/docker/files.tar"
   save_image localhost/pause:latest "$directory/kubernetes/pause.tar"
   save_image "$image" "$directory/kubernetes/titan.tar"
-  builder rmi "$image" localhost/titan-files:latest
+  save_image "$released" "$directory/kubernetes/released.tar"
+  ln "$directory"/{kubernetes,docker}/released.tar
+  builder rmi "$image" "$released" localhost/titan-files:latest
 }
 
 save_image() {

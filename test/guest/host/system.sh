@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Installs the parts of the guest that do not depend on Titan's code, in the working directory.
+# Installs the parts of the guest that do not depend on the checkout's code, in the working directory.
 
 GUEST_PACKAGES=(
   # The kernel depends on a generator of RAM disks, and tiny-initramfs is the quickest one.
@@ -27,6 +27,19 @@ install_nodejs() {
 install_kubernetes() {
   micromamba create --quiet --yes --channel conda-forge --prefix "$1" \
     kubernetes-{client,node,server}=1.34 kubernetes-helm coredns
+}
+
+install_release() {
+  local build
+  build=$(node "$CHECKOUT/test/released/build-release.mjs" "$RELEASE_COMMIT")
+  # The script asks for declarations, which this build lacks and the image does not need. Other tests
+  # share the build, so it is not changed.
+  rm -rf release-build
+  cp --archive --reflink=auto "$build" release-build
+  touch release-build/apps/node/dist/index.d.ts
+  node release-build/scripts/build/image-files.mjs "$1/files"
+  cp --archive --dereference release-build/deploy "$1"
+  rm -rf release-build
 }
 
 debian_with_nodejs() {

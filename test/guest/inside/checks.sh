@@ -51,6 +51,13 @@ exits_with() {
   [ "$status" -eq "$1" ]
 }
 
+# fails_with TEXT COMMAND...
+fails_with() {
+  local output
+  if output=$("${@:2}" 2>&1); then return 1; fi
+  grep --fixed-strings -- "$1" <<<"$output"
+}
+
 # prints OUTPUT COMMAND...
 prints() {
   local output

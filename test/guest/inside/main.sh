@@ -6,6 +6,8 @@ exec >>/exchange/log 2>&1
 CHECKOUT=/root/titan
 INSIDE=$CHECKOUT/test/guest/inside
 ADDRESS=192.0.2.1
+RELEASE=/opt/release
+PATH=$PATH:/opt/client/node_modules/.bin
 if [ ! -d "$CHECKOUT" ]; then
   mkdir "$CHECKOUT"
   cp --archive /exchange/{deploy,docs,test} "$CHECKOUT"

@@ -11,9 +11,14 @@ import { setTimeout } from "node:timers/promises";
 const LEDGER = "/root/acknowledged-keys";
 const PAUSE_MS = 1_000;
 
-const { TitanClient } = createRequire("/opt/client/")("@titan/client");
+const { optionsFromEnv, TitanClient } = createRequire("/opt/client/")("@titan/client");
 const [endpoint, program, ...args] = process.argv.slice(2);
-const client = new TitanClient({ endpoints: [endpoint], exactlyOnce: true, timeoutMs: 60_000 });
+const client = new TitanClient({
+  ...optionsFromEnv(),
+  endpoints: [endpoint],
+  exactlyOnce: true,
+  timeoutMs: 60_000,
+});
 let slowestMs = 0;
 
 /** A failure does not end the program, since the next check must not overlap with the command. */

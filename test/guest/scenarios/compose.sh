@@ -24,5 +24,6 @@ check "a crashed node is restarted" restarts_after_crash
 require "the nodes stop" docker compose -f deploy/compose/compose.yaml down
 check "the production file" pasted containers 'compose.prod.yaml'
 check "the copied files admit a client outside the containers" \
-  /opt/client/node_modules/.bin/titan status --tls-ca-file ca.crt --token-file root.token
+  titan status --tls-ca-file ca.crt --token-file root.token
+check "no other client is admitted" fails_with 'requires TLS' titan get greeting
 finish

@@ -1,24 +1,17 @@
 # shellcheck shell=bash
 # Follows docs/operate/kubernetes.md.
-source "$INSIDE/kubernetes/start.sh"
+source "$INSIDE/kubernetes/pods.sh"
 
-diagnose() {
-  kubectl get pods,pvc,events --namespace=titan --output=wide
-  tail --lines=40 /var/log/pods/*/*/*.log
-  journalctl --unit='cluster-*' --unit=containerd --lines=40
+install_chart() {
+  kubectl label namespace titan pod-security.kubernetes.io/enforce=restricted
+  pasted kubernetes 'helm install'
+  kubectl wait job/titan-init --for=condition=Complete --timeout=1m
 }
 
-under_writes() {
-  node "$INSIDE/writer.mjs" titan.titan.svc.cluster.local:7420 bash -exo pipefail -c "$1"
-}
-
-pod_ids() {
-  kubectl get pods titan-{0,1,2} --no-headers --output=custom-columns=:metadata.uid
-}
-
-has_members() {
-  kubectl exec titan-0 -- titan members | tee members
-  prints "$1" grep --count 'titan-[0-9].*:7420' members
+admits_only_with_token() {
+  local endpoint=--endpoint=titan.titan.svc.cluster.local:7420
+  fails_with 'requires TLS' titan "$endpoint" get greeting
+  fails_with 'send a token' titan "$endpoint" --tls-ca-file certs/ca.crt get greeting
 }
 
 rolling_upgrade() {
@@ -54,24 +47,34 @@ scale_without_helm() {
   has_members 3
 }
 
-create_secrets() {
-  pasted kubernetes 'titan-root'
-  AWS_ACCESS_KEY_ID=example AWS_SECRET_ACCESS_KEY=example pasted kubernetes 'backup-storage'
+lose_all_volumes() {
+  kubectl delete pvc data-titan-{0,1,2} --wait=false
+  kubectl delete pod titan-{0,1,2}
+  eventually fails_with 'this node is empty' kubectl exec titan-0 -- titan get greeting
+  kubectl wait pod/titan-{0,1,2} --for=jsonpath='{.status.containerStatuses[0].started}'=true --timeout=5m
+  sleep 15
+  fails_with 'this node is empty' kubectl exec titan-0 -- titan get greeting
+  kubectl exec titan-0 -- titan init
+  kubectl rollout status statefulset titan --timeout=5m
 }
 
-# The default requests exceed the guest.
-sed --in-place deploy/helm/titan/values.yaml \
-  --expression='s/"cpu": "500m", "memory": "2Gi"/"cpu": "100m", "memory": "512Mi"/'
+create_storage_secret() {
+  AWS_ACCESS_KEY_ID=example AWS_SECRET_ACCESS_KEY=example pasted kubernetes 'backup-storage'
+}
 
 require "Kubernetes starts" start_kubernetes
 # Helm prints nothing while it waits.
 kubectl get pods --namespace=titan --watch &
-check "a first install of three pods" pasted kubernetes 'helm install'
+require "creating the certificate and the token" pasted kubernetes 'titan certs'
+check "a first install of three pods" install_chart
 require "the three pods are one cluster" has_members 3
+check "a client needs TLS and a token" admits_only_with_token
+export TITAN_TLS_CA_FILE=certs/ca.crt TITAN_TOKEN_FILE=root.token
 check "a rolling upgrade under writes" rolling_upgrade
 check "scaling up under writes" scale_to 4
 check "scaling down under writes" scale_to 3
 check "replacing a volume under writes" replace_volume
 check "a drained pod joins again, and is drained without Helm" scale_without_helm
-check "creating the secrets" create_secrets
+check "pods that have all lost their volumes wait for titan init" lose_all_volumes
+check "creating the secret for object storage" create_storage_secret
 finish

@@ -1,30 +1,6 @@
 # shellcheck shell=bash
 # Follows docs/operate/systemd.md.
-
-diagnose() {
-  systemctl status titan-node --lines=50 --full
-}
-
-property() {
-  systemctl show --property="$1" --value titan-node
-}
-
-has_greeting() {
-  prints hello http 7460 greeting
-}
-
-restart_with() {
-  echo "$1" >/etc/titan.json
-  systemctl restart titan-node
-}
-
-install_packages() {
-  cp deploy/systemd/titan-node.service /root
-  cd /root || return
-  export npm_config_offline=true npm_config_audit=false npm_config_update_notifier=false
-  pasted systemd 'npm install'
-  echo TITAN_API_ADDR=127.0.0.1:7460 >/etc/default/titan
-}
+source "$INSIDE/systemd.sh"
 
 reload_and_crash() {
   local pid
@@ -35,12 +11,6 @@ reload_and_crash() {
   systemctl kill --kill-whom=main --signal=KILL titan-node
   eventually has_greeting
   prints 1 property NRestarts
-}
-
-refuses() {
-  exits_with 1 restart_with "$1"
-  prints 2 property ExecMainStatus
-  prints failed property ActiveState
 }
 
 restart_and_stop() {
@@ -57,6 +27,29 @@ first_of_three() {
   done
   restart_with "{\"nodeId\": \"n1\", \"peers\": \"${peers[0]},${peers[1]},${peers[2]}\"}"
   ss --listening --tcp --numeric | grep 127.0.0.1:7420
+}
+
+is_empty() {
+  fails_with 'this node is empty' titan get greeting
+}
+
+secured_node() {
+  titan certs ca --dir /etc/titan
+  titan certs node n1 "$ADDRESS" 127.0.0.1 --dir /etc/titan
+  openssl rand -hex 32 >/etc/titan/root.token
+  chown -R titan /etc/titan
+  restart_with '{"grpcAddr": "'"$ADDRESS"':7420", "rootTokenFile": "/etc/titan/root.token",
+    "tlsCaFile": "/etc/titan/ca.crt", "tlsCertFile": "/etc/titan/node-n1.crt",
+    "tlsKeyFile": "/etc/titan/node-n1.key"}'
+  export TITAN_ENDPOINTS=$ADDRESS:7420 TITAN_TLS_CA_FILE=/etc/titan/ca.crt
+  export TITAN_TOKEN_FILE=/etc/titan/root.token
+  is_empty
+  titan init
+  titan put greeting hello
+  systemctl stop titan-node
+  rm -r /var/lib/titan
+  systemctl start titan-node
+  is_empty
 }
 
 move_to_another_disk() {
@@ -83,6 +76,10 @@ fi
 
 require "the packages install" install_packages
 check "the first of three nodes starts alone" first_of_three
+systemctl stop titan-node
+rm -r /var/lib/titan
+check "an unprotected node at a network address fails the start" refuses "{\"grpcAddr\": \"$ADDRESS:7420\"}"
+check "a secured node waits for titan init, and again when it has lost its data" secured_node
 systemctl stop titan-node
 rm -r /var/lib/titan
 check "a write works directly after the first start" pasted systemd 'enable --now'

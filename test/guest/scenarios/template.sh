@@ -35,7 +35,8 @@ both_have_greeting() {
 form_cluster() {
   sed --in-place 's/,m2a@[^"]*//' /etc/titan/{a,b}.json
   systemctl restart titan-node@{a,b}
-  eventually http 7460 greeting --request PUT --data-binary hello
+  pasted leaders 'titan init'
+  http 7460 greeting --request PUT --data-binary hello
   eventually both_have_greeting
 }
 
@@ -56,7 +57,6 @@ fi
 
 require "the packages install" install_packages
 require "two nodes start, each with its own settings and data" start_both
-require "they form a cluster" form_cluster
-check "doctor finds no problem" pasted leaders 'titan doctor'
+require "titan init makes them a cluster, in which doctor finds no problem" form_cluster
 check "a crash restarts only that node" crash_one
 touch /root/has-rebooted /run/reboot-required

@@ -22,6 +22,39 @@ const EVERYTHING = {
   backup: { enabled: true, volume: { persistentVolumeClaim: { claimName: "backups" } } },
 };
 const ENCRYPTED = { encryption: { existingSecret: "keys" } };
+const TLS = { tls: { existingSecret: "titan-tls" } };
+const ACCESS = { access: { existingSecret: "titan-root" } };
+const SECURED = { ...TLS, ...ACCESS };
+const variable = (name: string, value: string) => ({ env: [{ name, value }] });
+const patchOfNodes = (container: object) => ({
+  patches: {
+    statefulSet: {
+      spec: { template: { spec: { containers: [{ name: "titan", ...container }] } } },
+    },
+  },
+});
+const withClientAuth = (tlsClientAuth: string) => ({
+  tls: { ...TLS.tls, clientSecret: "client" },
+  settings: { tlsClientAuth },
+});
+const UNPROTECTED: readonly (readonly [object, RegExp])[] = [
+  [{}, /TLS is off .*tls.existingSecret.* no root token .*access.existingSecret.*insecure: true/],
+  [{ service: { type: "LoadBalancer" }, networkPolicy: { enabled: true } }, /TLS is off/],
+  [{ insecure: null }, /TLS is off/],
+  [{ insecure: "false" }, /insecure.*boolean/],
+  [{ settings: { insecure: true } }, /settings.*insecure/],
+  [variable("TITAN_INSECURE", "false"), /TLS is off/],
+  [TLS, /data: there is no root token/],
+  [ACCESS, /data: TLS is off [^,]*Protect/],
+  [withClientAuth("RequireAnyClientCert"), /no root token/],
+  [{ ...SECURED, settings: { tlsMode: "allow" } }, /mode allow admits plaintext/],
+  [{ ...SECURED, settings: { tlsMode: "prefer" } }, /mode prefer admits plaintext/],
+  [{ ...SECURED, settings: { tlsEnabled: false } }, /TLS is off/],
+  [{ ...SECURED, settings: { tlsEnabled: "0" } }, /TLS is off/],
+  [{ ...SECURED, ...variable("TITAN_TLS_MODE", "allow") }, /admits plaintext/],
+  [{ ...SECURED, ...patchOfNodes(variable("TITAN_TLS_ENABLED", "false")) }, /TLS is off/],
+  [{ ...SECURED, patches: { configMap: { data: { "titan.json": "{}" } } } }, /no root token/],
+];
 const MISTAKES: readonly (readonly [object, RegExp])[] = [
   [{ replicaCount: 5 }, /replicaCount/],
   [{ replicas: 0 }, /replicas/],
@@ -51,7 +84,12 @@ const MISTAKES: readonly (readonly [object, RegExp])[] = [
   [{ patches: { statefulset: {} } }, /expected one of .*statefulSet/],
 ];
 
-function render(values: object | string, ...more: string[]): Promise<string> {
+/** Most checks are not about protection, and so state that the network is trusted. */
+function render(values: object): Promise<string> {
+  return renderExactly({ insecure: true, ...values });
+}
+
+function renderExactly(values: object | string, ...more: string[]): Promise<string> {
   const command = ["helm", "template", "titan", CHART, "--namespace=titan", "--values=-", ...more];
   return run(command, { input: typeof values === "string" ? values : JSON.stringify(values) });
 }
@@ -62,9 +100,15 @@ function resource(manifests: string, kind: string): string {
 }
 
 async function checkPlainManifests(): Promise<void> {
-  const recommended = { settings: { shards: "auto" } };
-  const rendered = (await render(recommended, "--no-hooks")).replaceAll(/^(# Source: .*)?\n/gm, "");
-  const text = `# Generated from the Helm chart by \`${UPDATE}\`.\n${rendered}`;
+  // A Job's image cannot be changed, so a file with the Job could not be applied for an upgrade.
+  const values = { ...SECURED, settings: { shards: "auto" }, init: { enabled: false } };
+  const rendered = await renderExactly(values, "--no-hooks");
+  const text = [
+    `# Generated from the Helm chart by \`${UPDATE}\`.`,
+    "# The pods wait for the Secrets titan-tls and titan-root; see docs/operate/kubernetes.md.",
+    "# For a new cluster, then run: kubectl exec --namespace titan titan-0 -- titan init",
+    rendered.replaceAll(/^(# Source: .*)?\n/gm, ""),
+  ].join("\n");
   if (flags.update) writeFileSync(MANIFESTS, text);
   assert.equal(readFileSync(MANIFESTS, "utf8"), text, `${MANIFESTS} is stale: run ${UPDATE}`);
 }
@@ -75,8 +119,11 @@ async function checkOptions(): Promise<void> {
   // A standby is another installation.
   const isStandby = (yaml = ""): boolean => /^standby:/m.test(yaml);
   const examples = blocks.filter((yaml) => !isStandby(yaml));
-  assert.match(await render(blocks.filter(isStandby).join("")), /titan-restorer/);
-  assert.match(await render(examples.join("")), /"index": "disk".*priorityClassName: database/s);
+  assert.match(await renderExactly(blocks.filter(isStandby).join("")), /titan-restorer/);
+  assert.match(
+    await renderExactly(examples.join("")),
+    /"index": "disk".*priorityClassName: database/s,
+  );
   const all = await render(EVERYTHING);
   assert.equal(await render(EVERYTHING), all, "two renderings differ");
   assert.doesNotMatch(all, /subPath|preStop|kind: Secret/);
@@ -110,6 +157,30 @@ async function checkSettings(): Promise<void> {
   );
   const patches = { configMap: { data: { "titan.json": '{"own":1}' } } };
   assert.match(resource(await render({ patches }), "StatefulSet"), /titan\/settings: '{"own":1}'/);
+}
+
+async function checkProtection(): Promise<void> {
+  for (const [values, message] of UNPROTECTED) await assert.rejects(renderExactly(values), message);
+  await assert.rejects(renderExactly({}, "--is-upgrade"), /insecure: true/);
+  const required = { ...SECURED, settings: { tlsMode: "require" } };
+  const certificates = withClientAuth("RequireAndVerifyClientCert");
+  for (const values of [SECURED, EVERYTHING, required, certificates]) {
+    assert.doesNotMatch(await renderExactly(values), /insecure/i);
+  }
+  // The chart of 0.8.0 can make the statement only through `env`.
+  const stated = variable("TITAN_INSECURE", "true");
+  for (const values of [{ insecure: true }, stated, { insecure: true, ...stated }]) {
+    const statements = (await renderExactly(values)).match(/\w*insecure.*\s+.*/gi);
+    assert.match(`${statements}`, /^TITAN_INSECURE\s+value: "true"$/);
+  }
+}
+
+async function checkInit(): Promise<void> {
+  const job = resource(await renderExactly(SECURED, "--no-hooks"), "Job");
+  assert.match(job, /titan-init.*- init\n.*titan-0\.titan-peers.*TLS_CA_FILE.*TOKEN_FILE/s);
+  assert.doesNotMatch(job, /hook|ttlSecondsAfterFinished|component: node|tls\.key/);
+  assert.doesNotMatch(await renderExactly(SECURED, "--is-upgrade"), /titan-init/);
+  assert.doesNotMatch(await render({ init: { enabled: false } }), /titan-init/);
 }
 
 async function checkFollowers(): Promise<void> {
@@ -159,10 +230,12 @@ async function checkPatches(): Promise<void> {
 
 await runSuite({ success: "The chart renders as expected." }, async () => {
   requirePrograms("helm");
-  await run(["helm", "lint", "--strict", CHART]);
+  await run(["helm", "lint", "--strict", "--set=insecure=true", CHART]);
   await checkPlainManifests();
   await checkOptions();
   await checkSettings();
+  await checkProtection();
+  await checkInit();
   await checkFollowers();
   await checkPatches();
   for (const [values, message] of MISTAKES) await assert.rejects(render(values), message);

@@ -23,6 +23,7 @@ const scenario =
   assert.fail("--scenario takes operate, recover, migrate or repair");
 
 const RELEASED_CHART = "9eb556e5";
+const INSECURE = { insecure: true };
 const VALUES = {
   settings: { shards: 4 },
   userId: 1_000_680_000,
@@ -42,16 +43,20 @@ function report(text: string): void {
   say(`${process.uptime().toFixed(0).padStart(4)} s  ${text}`);
 }
 
-async function install(platform: Platform, values: object, isSecure = false, chart = CHART) {
+async function install(platform: Platform, values: object, isSecure = false) {
   const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
   await platform.api.call("POST", "persistentvolumeclaims", {
     metadata: { name: "backups" },
     spec,
   });
   const release = new Release("titan", platform);
-  release.chart = chart;
   if (isSecure) release.useTls();
-  await release.apply({ ...VALUES, ...(isSecure && (await release.createSecrets())), ...values });
+  const protection = isSecure ? await release.createSecrets() : INSECURE;
+  await release.apply({ ...VALUES, ...protection, ...values });
+  return startWriting(release);
+}
+
+async function startWriting(release: Release) {
   const writer = new Writer(release);
   const step = async (name: string, work: Promise<unknown>): Promise<void> => {
     await work;
@@ -114,7 +119,7 @@ async function recover(platform: Platform): Promise<void> {
   await step("upgrade after kubectl removed the majority", release.expectNodes(4));
   await api.helm(["uninstall", "titan", "--wait", "--cascade=foreground"]);
   await until("no pods", () => release.pods.length === 0);
-  await release.apply({ ...VALUES, replicas: 4 });
+  await release.apply({ ...VALUES, ...INSECURE, replicas: 4 });
   await step("reinstallation", release.expectNodes(4));
   await release.apply({ replicas: 1, scaleDown: { allowFewerReplicas: true } });
   await step("4 nodes to 1", release.expectNodes(1));
@@ -129,19 +134,21 @@ async function migrate(platform: Platform): Promise<void> {
   await step("TLS allowed", release.restart({ ...secrets, settings: { tlsMode: "allow" } }));
   release.useTls();
   await step("TLS preferred", release.restart({ settings: { tlsMode: "prefer" } }));
-  await step("TLS required", release.restart({ settings: { tlsMode: "require" } }));
+  await assert.rejects(release.apply({ insecure: false }), /mode prefer admits plaintext/);
+  const secured = { insecure: false, settings: { tlsMode: "require" } };
+  await step("TLS required", release.restart(secured));
   await release.client.access.setMode("on");
   await release.expectAuthentication();
   await api.kubectl("delete", "statefulset/titan", "--cascade=orphan");
   await step("larger volumes", release.scale(3, "--set=storage.size=20Gi"));
   await writer.stop();
   const copy = new Release("titan-copy", platform);
-  const [backups] = await Promise.all([release.backUp("last-backup"), copy.apply({})]);
+  const [backups] = await Promise.all([release.backUp("last-backup"), copy.apply(INSECURE)]);
   assert.equal(backups.length, 1);
   assert.notEqual(backups[0], first);
   await copy.expectNodes(3);
   await restore(copy.client, backups, { access: false });
-  report(`backup restored into a release without values: ${await writer.check(copy.client)}`);
+  report(`backup restored into a new release: ${await writer.check(copy.client)}`);
 }
 
 async function repair(platform: Platform): Promise<void> {
@@ -149,8 +156,12 @@ async function repair(platform: Platform): Promise<void> {
   const archive = join(home, "released.tar");
   await run(["git", "-C", REPOSITORY, "archive", `--output=${archive}`, RELEASED_CHART, "deploy"]);
   await run(["tar", "-xf", archive, "-C", home]);
-  const released = join(home, "deploy/helm/titan");
-  const { release, writer, step } = await install(platform, {}, false, released);
+  const release = new Release("titan", platform);
+  release.chart = join(home, "deploy/helm/titan");
+  // That chart has neither `insecure` nor the Job, and its pods run this checkout's programs.
+  const env = [{ name: "TITAN_INSECURE", value: "true" }];
+  await Promise.all([release.apply({ settings: VALUES.settings, env }), release.initialize()]);
+  const { writer, step } = await startWriting(release);
   const sharedSettings = async () =>
     (await api.call<{ data: object }>("GET", "configmaps/titan")).data;
   const before = await sharedSettings();
@@ -168,6 +179,12 @@ async function repair(platform: Platform): Promise<void> {
   await until("three broken pods", isDown);
   await release.apply({ image: { tag: "next" } });
   await step("upgrade of a release without a working pod", release.expectNodes(3));
+  await release.loseAllVolumes();
+  await release.apply({ image: { tag: "last" } }, "--wait=hookOnly");
+  await release.expectEmptyNodes(3);
+  await release.initialize();
+  await release.expectNodes(3);
+  report("pods without their volumes waited for titan init, also after an upgrade");
 }
 
 function eviction(name: string): object {

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { connect } from "node:tls";
 import { type ClusterStatus, TitanClient } from "@titan/client";
 import type { TestAuthority } from "@titan/testkit";
-import { CHART } from "../support/programs.js";
+import { CHART, CLI, run } from "../support/programs.js";
 import { type ControlPlane, NAMESPACE, until } from "./control-plane.js";
 import { claimDirectory, type Pod } from "./pod.js";
 import { DOMAIN, type PodRunner, zoneOf } from "./pod-runner.js";
@@ -66,6 +66,26 @@ export class Release {
     await this.#platform.api.helm(["upgrade", this.name, this.chart, ...flags], values);
   }
 
+  /** Creates an unprotected cluster without the chart's Job. */
+  async initialize(): Promise<void> {
+    await this.#callFirstPod("init", "--wait=10m");
+  }
+
+  #callFirstPod(...args: string[]): Promise<string> {
+    const endpoint = `${this.name}-0.${this.name}-peers.${DOMAIN}:7420`;
+    return run([process.execPath, CLI, `--endpoint=${endpoint}`, ...args]);
+  }
+
+  async expectEmptyNodes(count: number): Promise<void> {
+    const isWaiting = ({ output, isStopping }: Pod) => !isStopping && output.includes("titan init");
+    await until(`${count} empty pods`, () => this.pods.filter(isWaiting).length === count);
+    for (const pod of this.pods) {
+      await until("its liveness probe", () => pod.probe("livenessProbe"));
+      assert.equal(await pod.probe("readinessProbe"), false);
+    }
+    await assert.rejects(this.#callFirstPod("get", "key-0"), /this node is empty/);
+  }
+
   /** Checks that the pods are exactly the members of the original cluster, in their zones. */
   async expectNodes(count: number): Promise<ClusterStatus> {
     const isUp = () => this.pods.length === count && this.pods.every(({ isReady }) => isReady);
@@ -118,6 +138,15 @@ export class Release {
     const { shards } = await this.expectNodes(pods.length);
     assert.match(next.output, /the node is now a member of a cluster/);
     for (const { replicas } of shards) assert.ok(replicas.length >= 3, "it was ready too early");
+  }
+
+  async loseAllVolumes(): Promise<void> {
+    const { api } = this.#platform;
+    const { length } = this.pods;
+    await api.kubectl("delete", "pvc", "--all", "--wait=false");
+    await api.kubectl("delete", "pod", "--selector=app.kubernetes.io/component=node");
+    this.#clusterId = undefined;
+    await this.expectEmptyNodes(length);
   }
 
   async renewCertificate(): Promise<void> {

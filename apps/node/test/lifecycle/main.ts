@@ -14,6 +14,7 @@ import { sample } from "@titan/testkit/transactions";
 import { TestRandom } from "@titan/testkit/world";
 import { assertLedger } from "../harness/load.js";
 import { readFlags, runSuite, SERVER, say } from "../harness/suite.js";
+import { CLI, run } from "../support/programs.js";
 import { type Ending, Host } from "./host.js";
 
 const flags = readFlags({
@@ -93,6 +94,10 @@ class Lifecycle {
     }).join(",");
     for (let at = 0; at < FOUNDERS; at += 1) {
       this.#add(["--peers", peers], [ports[at * 2] ?? 0, ports[at * 2 + 1] ?? 0]).start();
+    }
+    // Containers know each other by names, which do not count as loopback.
+    if (flags.containers) {
+      await run([process.execPath, CLI, "init", `--endpoint=127.0.0.1:${ports[0]}`, "--wait=3m"]);
     }
   }
 

@@ -6,7 +6,7 @@ import { TitanClient } from "@titan/client";
 import { inspectFeed } from "@titan/client/backup";
 import { ManagedProcess, ProcessCluster } from "@titan/testkit";
 import { SERVER, within } from "../harness/suite.js";
-import { REPOSITORY, run } from "../support/programs.js";
+import { CLI, run } from "../support/programs.js";
 
 export const WAIT_MS = 600_000;
 /**
@@ -14,7 +14,6 @@ export const WAIT_MS = 600_000;
  */
 export const HISTORY_BYTES = 24 * 2 ** 20;
 
-const CLI = join(REPOSITORY, "apps", "cli", "bin", "titan.js");
 const NODE_FLAGS = [
   "--shards=1",
   "--log-level=warn",

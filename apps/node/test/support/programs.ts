@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { delimiter, join, resolve } from "node:path";
 
 export const REPOSITORY = resolve("..", "..");
+export const CLI = join(REPOSITORY, "apps", "cli", "bin", "titan.js");
 export const CHART = join(REPOSITORY, "deploy", "helm", "titan");
 export const MANIFESTS = join(REPOSITORY, "deploy", "kubernetes", "titan.yaml");
 

@@ -58,6 +58,24 @@ volumes:
   {{- include "titan.secretVolumes" $secrets | nindent 2 }}
 {{- end }}
 
+{{/*
+It is no hook, because `helm install --wait` runs those only once the pods are ready. It has no time
+to live, because Argo CD would create it again, and it would then found a cluster on lost volumes.
+*/}}
+{{- define "titan.initJob" -}}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ include "titan.name" . }}-init
+spec:
+  # The pods may have to wait for machines and volumes.
+  backoffLimit: 5
+  template:
+    metadata:
+      labels: {{- include "titan.releaseLabels" . | nindent 8 }}
+    spec: {{- include "titan.cliPod" (dict "root" . "args" (list "init" "--wait" "10m")) | nindent 6 }}
+{{- end }}
+
 {{- define "titan.scaleDownJob" -}}
 {{- $args := list "scale-down" (include "titan.name" .) (include "titan.replicas" .) "--wait" .Values.scaleDown.timeout "--domain" (include "titan.peerDomain" .) }}
 {{- if .Values.scaleDown.allowFewerReplicas }}{{ $args = append $args "--allow-fewer-replicas" }}{{ end }}

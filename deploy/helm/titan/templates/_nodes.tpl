@@ -1,7 +1,7 @@
 {{/* The configuration file. It does not depend on the number of replicas. */}}
 {{- define "titan.settings" -}}
   {{- $own := include "titan.ownSettings" . | fromYaml }}
-  {{- $reserved := list "nodeId" "peers" "bootstrap" "zone" "advertiseGrpcAddr" "advertiseRaftAddr" | concat (keys $own) }}
+  {{- $reserved := list "nodeId" "peers" "bootstrap" "insecure" "zone" "advertiseGrpcAddr" "advertiseRaftAddr" | concat (keys $own) }}
   {{- range $name, $_ := .Values.settings }}
     {{- if has $name $reserved }}{{ fail (printf "settings.%s is set by the chart" $name) }}{{ end }}
   {{- end }}
@@ -80,6 +80,8 @@ automountServiceAccountToken: false
 {{- $host := print "$(TITAN_NODE_ID)." (include "titan.peerDomain" .) }}
 {{- $labels := include "titan.nodeLabels" . | fromYaml | toJson }}
 {{- $secrets := dict "tls" (include "titan.tlsSecret" .) "access" .Values.access.existingSecret "encryption" .Values.encryption.existingSecret }}
+{{- $extraVariables := list }}
+{{- range .Values.env }}{{ $extraVariables = append $extraVariables .name }}{{ end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -127,6 +129,10 @@ spec:
               valueFrom: {configMapKeyRef: {name: {{ $name }}, key: peers}}
             - {name: TITAN_ADVERTISE_GRPC_ADDR, value: "{{ $host }}:7420"}
             - {name: TITAN_ADVERTISE_RAFT_ADDR, value: "{{ $host }}:7421"}
+            {{- if and .Values.insecure (not (has "TITAN_INSECURE" $extraVariables)) }}
+            # Release 0.8.0 tolerates the variable, but would refuse the setting.
+            - {name: TITAN_INSECURE, value: "true"}
+            {{- end }}
             # The following also configure the CLI under kubectl exec.
             - {name: TITAN_ENDPOINTS, value: "{{ $host }}:7420"}
             {{- if $secrets.tls }}

@@ -8,6 +8,7 @@
   "peerService" true
   "statefulSet" true
   "testPod" true
+  "initJob" (and .Release.IsInstall ($values.init).enabled)
   "consoleService" $values.console.enabled
   "disruptionBudget" $values.disruptionBudget.enabled
   "autoscaler" $values.autoscaling.enabled
@@ -33,6 +34,7 @@
     {{- with $resource.Error }}{{ fail (printf "%s: %s" $name .) }}{{ end }}
     {{- include "titan.patch" (list $resource.metadata (include "titan.metadata" $ | fromYaml)) }}
     {{- include "titan.patch" (list $resource (get ($values.patches | default dict) $name | default dict)) }}
+    {{- if eq $name "statefulSet" }}{{ include "titan.checkProtection" $resource }}{{ end }}
 ---
 {{ toYaml $resource }}
   {{- end }}

@@ -42,12 +42,12 @@ start_kubernetes() {
   daemon kube-scheduler "${controller[@]}"
   daemon kube-proxy --kubeconfig="$KUBECONFIG" --proxy-mode=nftables --cluster-cidr=10.1.0.0/24
   daemon coredns
-  for number in {1..5}; do
+  for number in {1..8}; do
     # Like a new disk, a volume belongs to root and is not empty.
     mkdir -p "/srv/volume-$number/lost+found"
     sed "s/NUMBER/$number/" volume.yaml
   done >volumes.yaml
-  kubectl create --validate=false --filename=namespace.yaml,volumes.yaml
+  kubectl create --validate=false --filename=volumes.yaml
   eventually api api/v1/nodes/guest
   kubectl wait node/guest --for=condition=Ready --timeout=5m
 }
