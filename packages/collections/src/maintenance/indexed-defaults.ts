@@ -25,11 +25,12 @@ import { sampleDefaults } from "./sampled-defaults.js";
 import { retrying } from "./sweep.js";
 
 const ALL = Number.POSITIVE_INFINITY;
+const COMPUTABLE = ["derived", "converted", "unknown"];
 
 /** The indexed paths that the schema fills in. */
 export interface Defaults {
   readonly paths: readonly string[];
-  /** The paths that it may compute from other fields. */
+  /** The paths that it may compute from other fields, or convert. */
   readonly derived: readonly string[];
   /**
    * Whether the schema may fill in further paths: that cannot be seen from its structure, and there
@@ -85,7 +86,7 @@ export async function findDefaults(
   indexed.filled = [...found, ...lacking];
   const isComputed = (path: string): boolean => {
     const kinds = storedKindsAt(schema, stepsOf(path));
-    if (kinds.includes("derived")) return true;
+    if (kinds.includes("derived") || kinds.includes("converted")) return true;
     // A value that appears although the schema declares no default may depend on any other field.
     return kinds.includes("unknown") && undeclared.includes(path) && indexed.filled.includes(path);
   };
@@ -104,7 +105,7 @@ export function computablePaths(
 ): string[] {
   if (schema === undefined) return [];
   return paths.filter((path) =>
-    storedKindsAt(schema, stepsOf(path)).some((kind) => kind === "derived" || kind === "unknown"),
+    storedKindsAt(schema, stepsOf(path)).some((kind) => COMPUTABLE.includes(kind)),
   );
 }
 

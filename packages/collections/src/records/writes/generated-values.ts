@@ -4,9 +4,9 @@
  * would return a different one, and the record is called *provisional*. A read therefore stores such
  * a record before returning it, and fails if it cannot.
  */
-import { attempt, contentOf } from "@titan/kv-common";
+import { attempt, contentOf, storedKindsAt } from "@titan/kv-common";
 import { fieldsReadBy } from "../../format/conditions.js";
-import { pathsAlong } from "../../format/defaults.js";
+import { pathsAlong, stepsOf } from "../../format/defaults.js";
 import { dataOf, keyOf } from "../../format/layout.js";
 import type { RecordOptions } from "../../model/api.js";
 import { CollectionError, show } from "../../model/errors.js";
@@ -48,7 +48,7 @@ export function decodeIfSettled(
  * not describe it; see `findDefaults`.
  */
 function refuseUnknownDefault(
-  { definitions, indexed, layout }: Context,
+  { codec, definitions, indexed, layout }: Context,
   id: string,
   added: readonly AddedValue[],
 ): void {
@@ -60,6 +60,9 @@ function refuseUnknownDefault(
       (one) => pathsAlong(fieldsReadBy(one)).includes(field) && !one.defaults?.includes(field),
     );
     if (index === undefined || index.state === "building") continue;
+    // A writer that leaves out a derived field has marked the record, so queries do find it.
+    const kinds = codec.schema && index.derived ? storedKindsAt(codec.schema, stepsOf(field)) : [];
+    if (kinds.includes("derived")) continue;
     const message = `${layout.describe(id)} gets ${show(field)} from a default that is not stored, so the index ${show(index.name)} lacks such records; call build() in a program that may write`;
     const details = { index: index.name, key: keyOf(id) };
     throw new CollectionError("COLLECTION_INDEX_NOT_READY", message, details);

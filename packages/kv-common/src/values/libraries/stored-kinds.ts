@@ -8,9 +8,11 @@ import { partOf } from "./structure.js";
 
 /**
  * A date is stored as a `string`, and `other` is null, an object or an array. `unknown` may be any
- * kind. `derived` says that a transform of an enclosing object may compute the field.
+ * kind. `derived` says that a transform of an enclosing object may compute the field, and
+ * `converted` that the schema may store another value than it was given, such as in lower case.
  */
-export type StoredKind = "string" | "number" | "boolean" | "other" | "unknown" | "derived";
+export type StoredKind =
+  "string" | "number" | "boolean" | "other" | "unknown" | "derived" | "converted";
 
 type Steps = readonly string[];
 
@@ -20,6 +22,7 @@ interface Details extends Definition {
   readonly values?: readonly unknown[];
   readonly literal?: unknown;
   readonly unknownKeys?: string;
+  readonly coerce?: boolean;
 }
 
 /** A node of an ArkType schema, as its property `json` describes it. */
@@ -60,11 +63,26 @@ function kindsAt(schema: Schema | undefined, steps: Steps): StoredKind[] {
   if (schema === undefined) return [];
   const def = definitionOf(schema) as Details;
   const type = def.typeName?.slice("Zod".length).toLowerCase() ?? def.type ?? "unknown";
-  const [step, ...rest] = steps;
+  const [step] = steps;
   if (type === "transform" || type === "effects" || hasValibotTransform(def))
     return transformed(steps);
-  if (step !== undefined && def.checks?.some(({ _zod }) => _zod?.def.check === "overwrite"))
-    return transformed(steps);
+  if (step !== undefined && overwrites(def)) return transformed(steps);
+  const converts = overwrites(def) || def.coerce === true || def.out !== undefined;
+  const kinds = kindsWithin(schema, def, type, steps);
+  return step === undefined && converts ? [...kinds, "converted"] : kinds;
+}
+
+/** Zod 3 names its checks by `kind`. */
+function overwrites({ checks = [] }: Details): boolean {
+  return checks.some(
+    (check) =>
+      check._zod?.def.check === "overwrite" ||
+      ["trim", "toLowerCase", "toUpperCase"].includes(Object(check).kind),
+  );
+}
+
+function kindsWithin(schema: Schema, def: Details, type: string, steps: Steps): StoredKind[] {
+  const [step, ...rest] = steps;
   // A codec stores its input, and any other pipe its output.
   if (def.reverseTransform !== undefined) return kindsAt(def.in, steps);
   if (def.out !== undefined)
@@ -115,7 +133,7 @@ function kindOfValue(value: unknown): StoredKind {
 }
 
 function transformed(steps: Steps): StoredKind[] {
-  return steps.length === 0 ? ["unknown"] : ["unknown", "derived"];
+  return steps.length === 0 ? ["unknown", "converted"] : ["unknown", "derived"];
 }
 
 /** A scalar has no fields, but a value of unknown kind may have any. */
