@@ -6,15 +6,15 @@ export const EXIT = Object.freeze({
   failed: 1,
   /** An argument or an input is invalid. Nothing was sent, unless `import` says otherwise. */
   usage: 2,
-  /** The key, queue, job or dead letter does not exist. */
+  /** The key, collection, record, queue, job or dead letter does not exist. */
   notFound: 3,
   /** No server was reachable or responded in time. A write was not applied. */
   unavailable: 4,
   /** The outcome of the write is unknown. Check before retrying. */
   unknown: 5,
-  /** `cas`, `txn`: a condition was not met. */
+  /** `cas`, `txn`, `records put`: a condition was not met. */
   conditionNotMet: 6,
-  /** `doctor`: there is a problem. */
+  /** `doctor`, `records verify` and `rebuild`: there is a problem. */
   problemFound: 7,
   // `lock` also passes on its command's exit code, so its own are numbers that few commands use.
   /** `lock`: not acquired in time; the command was not run. */

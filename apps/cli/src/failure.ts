@@ -1,8 +1,10 @@
 /** Turns an error into what users see: what happened, what to do next, and the exit code. */
 
+import type { BitcaskError, BitcaskErrorCode } from "@titan/bitcask";
 import type { ClientError, ClientErrorCode } from "@titan/client";
 import type { BackupError, BackupErrorCode } from "@titan/client/backup";
 import type { CollectionError, CollectionErrorCode } from "@titan/collections";
+import { classifyError } from "@titan/kv-common";
 import { InputError } from "@titan/kv-common/import";
 import { reasonOf } from "@titan/platform";
 import { CommandFailure, Interrupted, OutputFailed, StoppedMidway, UsageError } from "./errors.js";
@@ -27,7 +29,12 @@ type CliErrorCode =
 
 /** `--json` prints this object as it is, so its fields and their order are public. */
 export interface Failure {
-  readonly code: ClientErrorCode | BackupErrorCode | CollectionErrorCode | CliErrorCode;
+  readonly code:
+    | ClientErrorCode
+    | BackupErrorCode
+    | BitcaskErrorCode
+    | CollectionErrorCode
+    | CliErrorCode;
   readonly message: string;
   /** What to do next, when there is something. */
   readonly advice: string | undefined;
@@ -65,6 +72,7 @@ const CHECK_BY_COMMAND: Readonly<Record<string, string>> = {
   token: "token list",
   access: "whoami",
   take: "scan",
+  records: "records get",
   queue: "queue jobs",
 };
 
@@ -92,6 +100,11 @@ const ADVICE_BY_REASON: Readonly<Record<string, string>> = {
   TOO_MANY_SIBLINGS:
     "Read them with `titan get --siblings`, and put one value with that --context.",
   NOT_SERVING: "The server is starting or stopping. Retry shortly.",
+};
+
+const STORE_ADVICE: Partial<Record<BitcaskErrorCode, string>> = {
+  BITCASK_LOCKED: "Stop that process, or have it open the store with openShared().",
+  BITCASK_ENCRYPTION_KEY_MISSING: "Pass the store's keys with --key-file or BITCASK_KEYS.",
 };
 
 export const UNAVAILABLE_CODES: ReadonlySet<string> = new Set([
@@ -136,6 +149,8 @@ export function failureOf(error: unknown, endpoints: readonly string[], command 
   if (error instanceof Error && error.name === "CollectionError") {
     return { ...none, code: (error as CollectionError).code, message, exitCode: EXIT.failed };
   }
+  if (error instanceof Error && error.name === "BitcaskError")
+    return storeFailure(error as BitcaskError);
   if (error instanceof Interrupted) {
     return { ...none, code: "INTERRUPTED", message, exitCode: EXIT.interrupted };
   }
@@ -152,6 +167,32 @@ export function failureOf(error: unknown, endpoints: readonly string[], command 
     outcome: "unknown",
     exitCode: EXIT.failed,
   };
+}
+
+/** A failure of the embedded store that `--store` names. */
+function storeFailure(error: BitcaskError): Failure {
+  const { code } = error;
+  const { kind, outcome } = classifyError(error);
+  const failure = { code, message: reasonOf(error), advice: STORE_ADVICE[code], reason: undefined };
+  if (outcome !== "not-applied") return { ...failure, outcome: "unknown", exitCode: EXIT.unknown };
+  if (code === "BITCASK_NOT_FOUND") {
+    return {
+      ...failure,
+      message: `there is no store in ${error.file}`,
+      outcome,
+      exitCode: EXIT.usage,
+    };
+  }
+  if (code === "BITCASK_LOCKED" && error.file === undefined) {
+    const message =
+      "another process has the store open and does not share it, so it can only be read";
+    return { ...failure, message, outcome, exitCode: EXIT.failed };
+  }
+  const exitCodes: Partial<Record<string, ExitCode>> = {
+    aborted: EXIT.interrupted,
+    timeout: EXIT.unavailable,
+  };
+  return { ...failure, outcome, exitCode: exitCodes[kind] ?? EXIT.failed };
 }
 
 /** Replaces the advice that does not apply in the image, which sets `TITAN_IN_CONTAINER`. */

@@ -160,7 +160,7 @@ Exit codes:
   1  request refused or failed         the write was not applied
   2  invalid usage                  5  the outcome of the write is unknown
   3  key not found                  6  cas, txn: condition not met
-                                    7  doctor: problem found
+                                    7  doctor, records: problem found
 
   121  lock: wait timed out         122  lock: lost while the command ran
 

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { optionsFromEnv, TitanClient } from "@titan/client";
+import { openCollection } from "@titan/collections";
 import { openQueue } from "@titan/collections/queue";
 import { TestCluster } from "@titan/node/testing";
 import { expect, onTestFinished } from "vitest";
@@ -40,6 +41,20 @@ const LINES = {
   persist: ["persist $"],
   txn: ["txn @/txn", "!txn @/text"],
   lock: ["lock lock$ -- $"],
+  records: [
+    "records",
+    "records show c",
+    "records put c --file @/record",
+    "records list c",
+    "!records get c $",
+    "!records get c --by $ $",
+    "!records patch c $ $",
+    "records export c",
+    "!records import c @/text",
+    "records verify c",
+    "!records show $",
+    "!records show c --store @/no$",
+  ],
   queue: ["queue dead q", "!queue stats $", "!queue retry q $", "!queue cancel q $"],
   status: ["status --hot-keys"],
   init: ["init"],
@@ -128,6 +143,7 @@ export async function startNode() {
     expect(Object.keys(LINES).toSorted()).toEqual((await commandNames()).toSorted());
     const scratch = mkdtempSync(join(directory, "run-"));
     writeFileSync(join(scratch, "text"), text);
+    writeFileSync(join(scratch, "record"), JSON.stringify({ id: 1, [text]: text }));
     writeFileSync(join(scratch, "txn"), JSON.stringify({ then: [{ type: "get", key: text }] }));
     // A file name has no slash, and on Windows no control character either.
     const name = text.replace(process.platform === "win32" ? /[^\w\x80-\uffff]/g : /\//g, "");
@@ -151,5 +167,6 @@ export async function startNode() {
     await client.put(`${key}#error`, Buffer.from(error));
   }
   await openQueue(client, "q");
+  await openCollection(client, "c", { key: "id" });
   return { client, endpoints, directory, logs, run, runAll, bury };
 }

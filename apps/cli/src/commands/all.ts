@@ -28,6 +28,7 @@ import { registerLogLevel } from "./log-level.js";
 import { registerMget } from "./mget.js";
 import { isBulkQueueAction, registerQueue } from "./queue.js";
 import { registerScan, registerTake, registerWatch } from "./ranges.js";
+import { registerRecords } from "./records/records.js";
 import { registerReplication } from "./replication.js";
 import { registerRestore } from "./restore.js";
 import { registerScaleDown } from "./scale-down.js";
@@ -55,6 +56,7 @@ export const COMMANDS: readonly ((program: CliCommand) => void)[] = [
   registerTake,
   registerTxn,
   registerLock,
+  registerRecords,
   registerQueue,
   registerInit,
   registerStatus,
@@ -80,6 +82,7 @@ const BULK_COMMANDS = ["scan", "batch", "export", "import", "backup", "restore",
 export function isBulk(command: Command): boolean {
   const name = command.name();
   if (name === "delete") return command.getOptionValue("prefix") === true;
+  if (name === "records") return !/^(put|patch|delete)$/.test(command.args[0] ?? "");
   if (name === "queue") return isBulkQueueAction(command);
   if (name === "mget") return command.getOptionValue("nonAtomic") === true;
   return BULK_COMMANDS.includes(name);

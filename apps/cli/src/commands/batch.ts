@@ -16,7 +16,13 @@ import { counted } from "../output/format.js";
 import { toKey } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { toLevels, withWriteLevels } from "../parse/consistency.js";
-import { noteWrites, noting } from "./collection-writes.js";
+import {
+  type BypassFlags,
+  noteWrites,
+  noting,
+  refuseOwned,
+  withBypass,
+} from "./collection-writes.js";
 import { printMissing } from "./keys.js";
 
 /**
@@ -49,7 +55,7 @@ export function registerBatch(program: CliCommand): void {
     .argument("[pairs...]", "instead of a file: KEY VALUE [KEY VALUE ...]")
     .option("--non-atomic", "apply each shard's part separately, which is faster")
     .addOption(new Option("--atomic", atomicHelp).conflicts("nonAtomic"));
-  withRecordOptions(command)
+  withBypass(withRecordOptions(command))
     .addHelpText("after", BATCH_HELP)
     .run(async (context, first: string | undefined, rest: string[], flags: BatchFlags) => {
       const { client, call, print } = context;
@@ -60,6 +66,7 @@ export function registerBatch(program: CliCommand): void {
       const operations = hasPairs
         ? putsOf([first, ...rest], context)
         : await readOperations(first ?? "-", flags, context);
+      await refuseOwned(context, flags, operations);
       const apply = (allowNonAtomic: boolean): Promise<unknown> =>
         noting(
           context,
@@ -157,8 +164,7 @@ async function readOperations(
 
 export function registerTxn(program: CliCommand): void {
   const usage = program.isShell ? "<file>" : "[file]";
-  program
-    .define("txn", usage, "run a conditional transaction")
+  withBypass(program.define("txn", usage, "run a conditional transaction"))
     .description(
       "Atomically runs one list of operations if all conditions hold, and another list " +
         "otherwise. The keys can be on any shards.",
@@ -179,12 +185,13 @@ A "value" that is a JSON number is compared as a number (9 < 30); a string is co
 Exit code 6 means that a condition did not hold, and "otherwise" was run.
 `;
 
-async function txn(context: CommandContext, file = "-"): Ending {
+async function txn(context: CommandContext, file: string | undefined, flags: BypassFlags): Ending {
   const { client, ports, call, print } = context;
-  const request = parseTxn(await readText(ports, file, call.signal));
+  const request = parseTxn(await readText(ports, file ?? "-", call.signal));
   const isWrite = ({ type }: { readonly type: string }): boolean => type !== "get";
   // After a failure either list may have run. An answer tells which one did.
   const possible = [...(request.then ?? []), ...(request.otherwise ?? [])].filter(isWrite);
+  await refuseOwned(context, flags, possible);
   const pending = client.txn(request, call);
   const { succeeded, revision, answers } = await noting(context, possible, pending, () => false);
   const steps = (succeeded ? request.then : request.otherwise) ?? [];

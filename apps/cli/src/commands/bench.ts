@@ -13,9 +13,9 @@ import { MAX_VALUE_BYTES } from "../input/read.js";
 import { jsonBytes } from "../output/json.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { DAY_MS, parseSize } from "../quantities.js";
-import { noteWrites } from "./collection-writes.js";
+import { type BypassFlags, noteWrites, refuseOwned, withBypass } from "./collection-writes.js";
 
-interface BenchFlags {
+interface BenchFlags extends BypassFlags {
   readonly rate?: number;
   readonly maxInFlight?: number;
   readonly callers?: number;
@@ -40,8 +40,7 @@ const MAX_RATE = 1_000_000;
 const MAX_AT_ONCE = 65_536;
 
 export function registerBench(program: CliCommand): void {
-  program
-    .define("bench", "[options]", "benchmark a cluster")
+  withBypass(program.define("bench", "[options]", "benchmark a cluster"))
     .description(
       "Generates load and reports latency, throughput and errors. " +
         "With --rate, calls start on a fixed schedule, and latency is measured from the scheduled " +
@@ -82,7 +81,7 @@ export function registerBench(program: CliCommand): void {
     .examples(HELP)
     .plan((flags: BenchFlags) => {
       const load = toLoad(flags);
-      return (context) => bench(context, toPlan(flags, load, context), flags.keep === true);
+      return (context) => bench(context, toPlan(flags, load, context), flags);
     });
 }
 
@@ -112,12 +111,15 @@ function toPlan(flags: BenchFlags, load: Load, { encodings }: CommandContext): B
   };
 }
 
-async function bench(context: CommandContext, plan: BenchPlan, keepsKeys: boolean): Ending {
+async function bench(context: CommandContext, plan: BenchPlan, flags: BenchFlags): Ending {
   const { client, call, print } = context;
   // This first call shows errors before there is load, and connects before anything is measured.
   await client.get(benchKey(plan.prefix, 0), call);
-  if (plan.mix.has("put") || plan.mix.has("delete"))
-    await noteWrites(context, [{ key: benchKey(plan.prefix, 0) }]);
+  if (plan.mix.has("put") || plan.mix.has("delete")) {
+    const writes = [{ key: benchKey(plan.prefix, 0) }];
+    await refuseOwned(context, flags, writes);
+    await noteWrites(context, writes);
+  }
   await print.hint(planText(plan));
   const result = await runBench(plan, context);
   let cleanUpCode: ExitCode = EXIT.ok;
@@ -125,7 +127,7 @@ async function bench(context: CommandContext, plan: BenchPlan, keepsKeys: boolea
     await print.answer(resultJson(result), (colors) => resultText(result, colors));
   } finally {
     // Remove the keys even if Ctrl-C has ended the load or the output is closed.
-    if (plan.mix.has("put") && !keepsKeys) cleanUpCode = await cleanUp(plan.prefix, context);
+    if (plan.mix.has("put") && !flags.keep) cleanUpCode = await cleanUp(plan.prefix, context);
   }
   if (result.isInterrupted) return EXIT.interrupted;
   const hasErrors = result.operations.some(({ errors }) => Object.keys(errors).length > 0);

@@ -57,7 +57,7 @@ async function run(
     flags.r !== undefined || flags.consistency === "stale" || flags.consistency === "one";
   const wantsSnapshot = flags.snapshot && !isWeak;
   const path = flags.output === "-" ? undefined : flags.output;
-  if (path !== undefined) checkPath(path);
+  if (path !== undefined) checkExportPath(path, "titan export");
   const file = path === undefined ? undefined : await ports.createFile(path);
   const isOnTerminal = file === undefined && streams.isTerminal;
   const meter = new ProgressMeter(ports.clock);
@@ -110,16 +110,17 @@ async function run(
   if (print.isJson || (streams.isErrorTerminal && !isOnTerminal)) await print.summary(text, json);
 }
 
-function checkPath(path: string): void {
+/** @param command is shown in the advice */
+export function checkExportPath(path: string, command: string): void {
   if (isUrl(path)) {
     throw new UsageError(
-      "-o takes a path; for object storage: titan export | aws s3 cp - s3://bucket/name",
+      `-o takes a path; for object storage: ${command} | aws s3 cp - s3://bucket/name`,
     );
   }
   const [extension] = OTHER_FORMATS.exec(path) ?? [];
   if (extension === undefined) return;
   throw new UsageError(
-    `an export is uncompressed JSON lines, not ${extension}: name the file .ndjson, or convert it in a pipe, as in titan export | gzip > keys.ndjson.gz`,
+    `an export is uncompressed JSON lines, not ${extension}: name the file .ndjson, or convert it in a pipe, as in ${command} | gzip > keys.ndjson.gz`,
   );
 }
 

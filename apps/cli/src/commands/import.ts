@@ -13,12 +13,13 @@ import {
 import { createEntryReader } from "@titan/kv-common/import-reader";
 import { StoppedMidway } from "../errors.js";
 import { isClientError } from "../failure.js";
-import { readChunks } from "../input/read.js";
+import { isRereadable, readChunks } from "../input/read.js";
 import { checkEntry, withRecordOptions } from "../input/record-options.js";
 import { formatCount, keyCount } from "../output/format.js";
 import { ProgressMeter } from "../output/progress.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { toLevels, withWriteLevels } from "../parse/consistency.js";
+import { withBypass } from "./collection-writes.js";
 import { LastingEntries, putWithoutTtl } from "./default-ttl.js";
 import { ImportLimits } from "./import-limits.js";
 import { PutWindow } from "./put-window.js";
@@ -53,9 +54,8 @@ export function registerImport(program: CliCommand): void {
         "is stored separately: a failed import reports which keys were stored, and can be repeated.",
     )
     .fileArgument()
-    .option("--dry-run", "check the file without storing anything")
-    .option("--bypass-collections", "write into existing collections and queues; then rebuild()");
-  withRecordOptions(command)
+    .option("--dry-run", "check the file without storing anything");
+  withRecordOptions(withBypass(command))
     .addHelpText("after", FORMAT + (program.isShell ? "" : EXAMPLES))
     .run(run);
 }
@@ -82,7 +82,7 @@ async function run(context: CommandContext, path: string | undefined, flags: Imp
   const reader = createReader(flags, context, limits);
   const pass = { file, flags, limits, reader };
   // A file is checked whole first, so that a refusal leaves the keyspace as it was.
-  if (!dryRun && (await isRereadable(context, file))) {
+  if (!dryRun && (await isRereadable(context.ports, file))) {
     await check(context, { ...pass, reader: createReader(flags, context, limits) });
   }
   let counts: Counts;
@@ -102,11 +102,6 @@ async function run(context: CommandContext, path: string | undefined, flags: Imp
     : `Imported ${keyCount(imported)}${from}`;
   if (expired === 0) return print.done(text, json);
   await print.done(`${text}; skipped ${keyCount(expired)} that had expired`, { ...json, expired });
-}
-
-/** On some systems, all readers of /dev/stdin or /dev/fd/N share one position in the file. */
-async function isRereadable({ ports }: CommandContext, file: string): Promise<boolean> {
-  return !/^(-$|\/dev\/(stdin$|fd\/))/.test(file) && (await ports.sizeOf(file)) !== undefined;
 }
 
 /** Reads the input as `store` does, and throws what that would meet. It writes nothing. */

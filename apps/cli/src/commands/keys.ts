@@ -19,16 +19,16 @@ import {
 } from "../parse/consistency.js";
 import type { ByteEntry } from "../ports.js";
 import { parseDuration } from "../quantities.js";
-import { noting } from "./collection-writes.js";
+import { type BypassFlags, noting, refuseOwned, withBypass } from "./collection-writes.js";
 import { getSiblings, quorumKeyspace, remainingText } from "./siblings.js";
 
-interface QuorumFlags extends QuorumOptions {
+interface QuorumFlags extends QuorumOptions, BypassFlags {
   readonly context?: string;
 }
 
 const CONTEXT_HELP = "only the values that 'get --siblings' printed with this context";
 
-interface PutFlags {
+interface PutFlags extends BypassFlags {
   readonly file?: string;
   readonly ttl?: number;
 }
@@ -44,7 +44,7 @@ export function registerPut(program: CliCommand): void {
     .option("--context <context>", `quorum keyspace: replace ${CONTEXT_HELP}`)
     .examples(PUT_HELP)
     .run(put);
-  withWriteLevels(command);
+  withBypass(withWriteLevels(command));
 }
 
 async function put(
@@ -59,6 +59,7 @@ async function put(
   const options = { ...call, ...toLevels(flags), ttlMs: flags.ttl };
   const text = `Stored key ${print.quoted(key)}`;
   if (flags.context === undefined) {
+    await refuseOwned(context, flags, [{ key }]);
     const { revision } = await noting(context, [{ key }], client.put(key, value, options));
     return print.done(text, { key: jsonBytes(key), revision });
   }
@@ -159,10 +160,12 @@ export function registerDelete(program: CliCommand): void {
         if (flags.context !== undefined) {
           throw new UsageError("give --prefix or --context, not both");
         }
+        await refuseOwned(context, flags, [{ prefix: key }]);
         const deletion = client.deleteRange({ ...options, prefix: key });
         const count = await noting(context, [{ prefix: key }], deletion, Boolean);
         return print.done(`Deleted ${counted(count, "key")}`, { count, prefix: jsonBytes(key) });
       }
+      if (flags.context === undefined) await refuseOwned(context, flags, [{ key }]);
       const result =
         flags.context === undefined
           ? undefined
@@ -184,7 +187,7 @@ export function registerDelete(program: CliCommand): void {
       await print.remark(`Key ${print.quoted(key)} not found; nothing was deleted`, json);
       return EXIT.notFound;
     });
-  withWriteLevels(command);
+  withBypass(withWriteLevels(command));
 }
 
 interface CasFlags extends PutFlags {
@@ -196,8 +199,9 @@ interface CasFlags extends PutFlags {
 }
 
 export function registerCas(program: CliCommand): void {
-  program
-    .define("cas", "<key> <value> --if-… [options]", "change a key if a condition holds")
+  withBypass(
+    program.define("cas", "<key> <value> --if-… [options]", "change a key if a condition holds"),
+  )
     .description(
       "Compare and set: atomically changes a key if a condition holds. Exits with 6 otherwise.",
     )
@@ -214,7 +218,9 @@ export function registerCas(program: CliCommand): void {
     .run(async (context, keyText: string, argument: string | undefined, flags: CasFlags) => {
       const { client, call, print, encodings } = context;
       const key = toKey(keyText, context);
-      const change = client.cas(key, await toCasRequest(argument, flags, context), call);
+      const request = await toCasRequest(argument, flags, context);
+      await refuseOwned(context, flags, [{ key }]);
+      const change = client.cas(key, request, call);
       const result = await noting(context, [{ key }], change, ({ applied }) => applied);
       const json = { applied: result.applied, key: jsonBytes(key) };
       const name = print.quoted(key);
@@ -287,17 +293,17 @@ function currentText(current: ByteEntry | undefined, encoding: Encoding): string
 }
 
 export function registerIncrement(program: CliCommand): void {
-  program
-    .define("increment", "<key> [delta] [options]", "add to a counter")
+  withBypass(program.define("increment", "<key> [delta] [options]", "add to a counter"))
     .alias("incr")
     .description("Adds to a counter and prints it. A missing key counts as 0.")
     .argument("<key>", "the key, whose value is a decimal integer")
     .argument("[delta]", "the amount to add; may be negative (default: 1)", parseDelta)
     .durationOption("--ttl <duration>", "new time to live (default: unchanged)")
-    .run(async (context, keyText: string, delta: number | undefined, flags: { ttl?: number }) => {
+    .run(async (context, keyText: string, delta: number | undefined, flags: PutFlags) => {
       const { client, call, print, isShell } = context;
       const key = toKey(keyText, context);
       const options = { ...call, ttlMs: flags.ttl };
+      await refuseOwned(context, flags, [{ key }]);
       const change = client.increment(key, delta ?? 1, options);
       const { value, revision } = await noting(context, [{ key }], change);
       const text = isShell ? `Value: ${value}\n` : `${value}\n`;
@@ -312,24 +318,28 @@ function parseDelta(text: string): number {
 }
 
 export function registerExpiry(program: CliCommand): void {
-  program
-    .define("expire", "<key> <duration> [options]", "set a key's time to live")
+  withBypass(program.define("expire", "<key> <duration> [options]", "set a key's time to live"))
     .description("Sets a key's time to live. Exits with 3 if the key does not exist.")
     .argument("<key>", "the key")
     .argument("<duration>", "the time to live, such as 30s", (text) =>
       parseDuration(text, "expire"),
     )
     .run(setExpiry);
-  program
-    .define("persist", "<key> [options]", "remove a key's time to live")
+  withBypass(program.define("persist", "<key> [options]", "remove a key's time to live"))
     .description("Removes a key's time to live. Exits with 3 if the key does not exist.")
     .argument("<key>", "the key")
-    .run((context, key: string) => setExpiry(context, key, undefined));
+    .run((context, key: string, flags: BypassFlags) => setExpiry(context, key, undefined, flags));
 }
 
-async function setExpiry(context: CommandContext, keyText: string, ttlMs?: number): Ending {
+async function setExpiry(
+  context: CommandContext,
+  keyText: string,
+  ttlMs: number | undefined,
+  flags: BypassFlags,
+): Ending {
   const { client, call, print } = context;
   const key = toKey(keyText, context);
+  await refuseOwned(context, flags, [{ key }]);
   const change = ttlMs === undefined ? client.persist(key, call) : client.expire(key, ttlMs, call);
   const found = await noting(context, [{ key }], change, Boolean);
   if (!found) return printMissing(key, print);

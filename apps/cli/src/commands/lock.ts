@@ -13,7 +13,7 @@ import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import type { LeaseTerm, RunningProcess } from "../ports.js";
 import { DAY_MS, parseDuration } from "../quantities.js";
 import { endProcesses, KILL_SHARE, type KillAll, untilNone } from "../system/end-processes.js";
-import { noteWrites } from "./collection-writes.js";
+import { type BypassFlags, noteWrites, refuseOwned, withBypass } from "./collection-writes.js";
 
 const DEFAULT_TTL_MS = 10_000;
 const MIN_TTL_MS = 1_000;
@@ -22,7 +22,7 @@ const LINGER_MS = 2_000;
 /** An internal method of the SDK's locks. The SDK is bundled, so it always has it. */
 const LEASE_TERM: unique symbol = Symbol.for("titan.leaseTerm");
 
-interface LockFlags {
+interface LockFlags extends BypassFlags {
   readonly ttl?: number;
   /** Is `false` with `--no-wait`. */
   readonly wait?: number | false;
@@ -32,12 +32,13 @@ export function registerLock(program: CliCommand): void {
   // The shell has no `lock`, because the child command would compete with it for the terminal.
   if (program.isShell) return;
   const ttlHelp = "time until the lock is released if this machine fails (default: 10s)";
-  program
-    .define(
+  withBypass(
+    program.define(
       "lock",
       "<key> [options] -- <command> [arguments]",
       "run a command while holding a lock",
-    )
+    ),
+  )
     .description(
       "Acquires the lock on a key, runs a command, and releases the lock. Do not store " +
         "a value under that key. The lock is renewed while the command runs.",
@@ -68,6 +69,7 @@ async function lockAndRun(
   const { ports, call, endpoints, print } = context;
   if (command === "") throw new UsageError("the command is empty");
   const key = toKey(keyText, context);
+  await refuseOwned(context, flags, [{ key }]);
   const lock = await acquire(key, flags, context);
   const ttlMs = flags.ttl ?? DEFAULT_TTL_MS;
   let failure: Failure | undefined;

@@ -1,6 +1,7 @@
 /** Commands on a range of keys: `scan`, `take` and `watch`. */
 
 import type { WatchPosition } from "@titan/client";
+import { spanOf } from "@titan/kv-common";
 import { StoppedMidway, UsageError } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
 import { isIntegerFrom } from "../input/operations.js";
@@ -9,7 +10,7 @@ import { jsonEntry } from "../output/json.js";
 import { type RangeFlags, toKey, toRange, withRange } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { type ReadLevels, readAtLevel, withReadLevels } from "../parse/consistency.js";
-import { noteWrites } from "./collection-writes.js";
+import { type BypassFlags, noteWrites, refuseOwnedAtEnd, withBypass } from "./collection-writes.js";
 
 interface ScanFlags extends RangeFlags, ReadLevels {
   readonly limit?: number;
@@ -65,7 +66,7 @@ async function scan(
 
 const MAX_TAKE = 1000;
 
-interface TakeFlags extends RangeFlags {
+interface TakeFlags extends RangeFlags, BypassFlags {
   readonly limit?: number;
   readonly reverse?: true;
   readonly hold?: number;
@@ -74,7 +75,7 @@ interface TakeFlags extends RangeFlags {
 
 export function registerTake(program: CliCommand): void {
   const summary = "remove and print the first keys of a range";
-  withRange(program.define("take", "[prefix] [options]", summary))
+  withBypass(withRange(program.define("take", "[prefix] [options]", summary)))
     .description(
       "Removes the first keys of a range and prints them as scan does. Each key goes to one " +
         "caller only. Exits with 3 if there is nothing to take.",
@@ -99,6 +100,9 @@ async function take(context: CommandContext, text: string | undefined, flags: Ta
     ...(gte !== undefined && { gte }),
     ...(lt !== undefined && { lt }),
   };
+  const none = new Uint8Array();
+  const span = spanOf({ prefix: prefix ?? none, start: gte ?? none, end: lt ?? none });
+  if (span !== undefined) await refuseOwnedAtEnd(context, flags, span);
   const entries = await client.take({ ...call, ...range, limit, reverse, holdMs, waitMs });
   try {
     for (const entry of entries) await print.entry(entry);

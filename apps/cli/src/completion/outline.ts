@@ -80,7 +80,7 @@ function valueOf(argument: Argument): ValueOutline {
 /** The kind follows from the placeholder in the help, such as `<path>`. */
 function kindOf(name: string, choices: readonly string[] | undefined): ValueOutline {
   if (choices !== undefined) return { kind: "choice", choices };
-  if (name === "path" || name === "file") return { kind: "file" };
+  if (name === "path" || name === "file" || name === "dir") return { kind: "file" };
   if (name === "key" || name === "prefix") return { kind: "key" };
   return { kind: name === "command" ? "command" : "other" };
 }

@@ -5,6 +5,7 @@ import type { Readable } from "node:stream";
 import { decodeText } from "@titan/kv-common/import";
 import { reasonOf } from "@titan/platform";
 import { UsageError } from "../errors.js";
+import type { CliPorts } from "../ports.js";
 
 /** The largest value that any server can be set to take. */
 export const MAX_VALUE_BYTES = 64 * 1024 * 1024;
@@ -42,6 +43,14 @@ export async function* readChunks(
   } finally {
     signal.removeEventListener("abort", stop);
   }
+}
+
+/** On some systems, all readers of /dev/stdin or /dev/fd/N share one position in the file. */
+export async function isRereadable(
+  ports: Pick<CliPorts, "sizeOf">,
+  path: string,
+): Promise<boolean> {
+  return !/^(-$|\/dev\/(stdin$|fd\/))/.test(path) && (await ports.sizeOf(path)) !== undefined;
 }
 
 /** The decoded text of `path`. @throws as {@link readChunks}; InputError for invalid text */

@@ -1,7 +1,7 @@
 /** The progress of a long command, on one line. */
 
 import type { Clock } from "../ports.js";
-import { formatCount, formatDuration, formatSize, keyCount } from "./format.js";
+import { counted, formatCount, formatDuration, formatSize } from "./format.js";
 
 /** Time between two updates of the line: short enough to look alive. */
 export const PROGRESS_INTERVAL_MS = 200;
@@ -13,14 +13,22 @@ export interface Progress {
   /** Is `undefined` when the end is not known. */
   readonly totalBytes: number | undefined;
   readonly elapsedMs: number;
+  /** What the entries are. @default "key" */
+  readonly noun?: string;
 }
 
 /** `[######------------------]  25%  1,200 keys  400/s  9s left` or `1,200 keys  3 MiB  400/s`. */
-export function progressText({ entries, bytes, totalBytes, elapsedMs }: Progress): string {
-  const keys = keyCount(entries);
+export function progressText({
+  entries,
+  bytes,
+  totalBytes,
+  elapsedMs,
+  noun = "key",
+}: Progress): string {
+  const keys = counted(entries, noun);
   const rate = `${formatCount(Math.round((entries * 1_000) / Math.max(1, elapsedMs)))}/s`;
   if (totalBytes === undefined || totalBytes === 0) {
-    return [keys, formatSize(bytes), rate].join("  ");
+    return [keys, ...(bytes > 0 ? [formatSize(bytes)] : []), rate].join("  ");
   }
   // A file may grow while it is read.
   const share = Math.min(1, bytes / totalBytes);
@@ -38,10 +46,12 @@ export class ProgressMeter {
   bytes = 0;
   readonly #clock: Clock;
   readonly #totalBytes: number | undefined;
+  readonly #noun: string;
   readonly #startedAtMs: number;
   #shownAtMs: number;
 
-  constructor(clock: Clock, totalBytes?: number) {
+  constructor(clock: Clock, totalBytes?: number, noun = "key") {
+    this.#noun = noun;
     this.#clock = clock;
     this.#totalBytes = totalBytes;
     this.#startedAtMs = clock.monotonicMs();
@@ -63,6 +73,12 @@ export class ProgressMeter {
     this.#shownAtMs = nowMs;
     const { entries, bytes } = this;
     const elapsedMs = nowMs - this.#startedAtMs;
-    return progressText({ entries, bytes, totalBytes: this.#totalBytes, elapsedMs });
+    return progressText({
+      entries,
+      bytes,
+      totalBytes: this.#totalBytes,
+      elapsedMs,
+      noun: this.#noun,
+    });
   }
 }

@@ -38,12 +38,14 @@ const DATA_OPTIONS: Readonly<Record<string, readonly string[]>> = {
   "role list": KEY.slice(1),
   whoami: KEY.slice(1),
   batch: ["keyspace"],
+  records: ["keyspace"],
   queue: ["keyspace"],
   "backup verify": [],
   "backup list": [],
   "backup in-doubt": KEY.slice(1),
 };
 const OFFLINE = ["certs", "completion", "backup verify", "backup list", "backup in-doubt"];
+const REPEATABLE = ["endpoints", "server", "role", "certName", "keyFile", "remove", "types"];
 const CONNECTION_OPTION = /^(endpoints|server|timeout|token-file|tls-.*)$/;
 
 /** Call before parsing. The returned function gives the warnings for the parsed command line. */
@@ -54,7 +56,7 @@ export function trackFlags(program: CliCommand): () => string[] {
     for (const option of command.options) {
       const attribute = option.attributeName();
       command.on(`option:${option.name()}`, (value?: string) => {
-        const isRepeatable = ["endpoints", "server", "role", "certName"].includes(attribute);
+        const isRepeatable = REPEATABLE.includes(attribute);
         const text = value === undefined ? `${option.long}` : `${option.long} ${value}`;
         const earlier = given.get(attribute) ?? text;
         if (earlier !== text && !isRepeatable) overridden.add(`${text} overrides ${earlier}`);
@@ -81,6 +83,9 @@ function nameOf(command: Command): string {
 export function ignoresOption(command: Command, option: string): boolean {
   const name = nameOf(command);
   if (name === "batch" && command.args.length > 1) return false;
+  const hasStore = command.getOptionValue("store") !== undefined;
+  if (hasStore && option !== "timeout" && (option === "keyspace" || CONNECTION_OPTION.test(option)))
+    return true;
   if (KEY_AND_VALUE.includes(option)) return DATA_OPTIONS[name]?.includes(option) !== true;
   if (name === "watch") return option === "timeout";
   if (option === "json") return name === "completion";
@@ -91,7 +96,10 @@ function unusedGlobals(program: CliCommand, command: Command): string[] {
   return program
     .givenOptions()
     .filter((one) => ignoresOption(command, one.name()))
-    .map(({ long }) => `${long} has no effect on '${nameOf(command)}'`);
+    .map(
+      ({ long }) =>
+        `${long} has no effect on '${nameOf(command)}'${command.getOptionValue("store") === undefined ? "" : " with --store"}`,
+    );
 }
 
 /** Options that another option cancels, or that do less than their name suggests. */

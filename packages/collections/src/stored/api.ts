@@ -53,8 +53,22 @@ export interface StoredIndexReader {
   count(query?: StoredQuery): Promise<number>;
 }
 
+/** Reads by primary key, or by any stored index. */
+export interface StoredReader extends StoredIndexReader {
+  readonly by: Readonly<Record<string, StoredIndexReader>>;
+}
+
+/** A dry run of a series of `putMany` calls. It stops looking after a million records and unique values. */
+export interface WriteTrial {
+  /** Returns the position of the first record that would be a duplicate in a unique index, and why. */
+  add(
+    records: readonly unknown[],
+    options?: CallOptions,
+  ): Promise<{ at: number; message: string } | undefined>;
+}
+
 /** Methods that a `Collection` has too work as they do there without a schema or migrations. */
-export interface StoredCollection extends StoredIndexReader {
+export interface StoredCollection extends StoredReader {
   readonly name: string;
   /** The definition when the collection was opened. */
   readonly definition: CollectionDefinition;
@@ -62,8 +76,8 @@ export interface StoredCollection extends StoredIndexReader {
   readonly writeRefusal: string | undefined;
   /** What to tell a person before a record is stored. */
   readonly writeNotice: string;
-  /** All stored indexes. */
-  readonly by: Readonly<Record<string, StoredIndexReader>>;
+  /** Runs `read` once, in a read-only transaction. */
+  atOneInstant<R>(read: (reader: StoredReader) => Promise<R>, options?: CallOptions): Promise<R>;
   /**
    * Reads a primary key that a person has typed. `7` is a number if the collection has numbers as
    * keys, and otherwise a string. `"7"`, with the quotes, is always a string.
@@ -79,6 +93,7 @@ export interface StoredCollection extends StoredIndexReader {
    * @throws what `put` throws for a record that does not fit the primary key or an index
    */
   check(record: unknown): string | number;
+  startTrial(): WriteTrial;
   put(record: unknown, options?: CallOptions): Promise<StoredRecord>;
   insert(record: unknown, options?: CallOptions): Promise<StoredRecord>;
   putMany(records: readonly unknown[], options?: CallOptions): Promise<void>;

@@ -21,7 +21,7 @@ import { dataOf, keyOf, Layout } from "../format/layout.js";
 import { describeMigration } from "../format/migration-list.js";
 import { newestVersionOf } from "../format/migration-states.js";
 import { verify } from "../maintenance/verify.js";
-import type { Collection, Database } from "../model/api.js";
+import type { Collection, Database, Records } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
 import { REMOVE } from "../model/remove.js";
 import { checkTarget } from "../open-collection.js";
@@ -30,11 +30,11 @@ import type { Context } from "../records/context/context.js";
 import { DefaultTtlCheck } from "../records/context/default-ttl-check.js";
 import { seenDefaults } from "../records/context/generated-defaults.js";
 import { KeyLimit } from "../records/context/key-limit.js";
-import type { CollectionDefinition, StoredCollection, StoredRecord } from "./api.js";
+import type { CollectionDefinition, StoredCollection, StoredReader, StoredRecord } from "./api.js";
+import { Trial } from "./trial.js";
 import { parseQuery } from "./typed-values.js";
 
 type Plain = Collection<StoredRecord, unknown>;
-type Reads = Pick<StoredCollection, "get" | "list" | "iterate" | "count" | "by">;
 type Writes = Pick<
   StoredCollection,
   "check" | "put" | "insert" | "putMany" | "insertMany" | "patch" | "replace" | "delete"
@@ -71,17 +71,20 @@ export async function openStoredCollection(
   writer.codec.newestRead = Number.POSITIVE_INFINITY;
   const writeRefusal = writeRefusalOf(name, stored);
   if (writeRefusal === undefined) writer.definitions.parse(entry.value);
-  const { get, list, iterate, count, by } = createCollection(reader) as unknown as Reads;
+  const records = createCollection(reader);
   return {
     name,
     definition: describe(stored),
     writeRefusal,
     writeNotice: writeNoticeOf(name, stored),
-    get,
-    list,
-    iterate,
-    count,
-    by: Object.assign(Object.create(null), by),
+    ...readsOf(records),
+    atOneInstant: (read, call) =>
+      store.transaction((tx) => read(readsOf(records.in(tx))), {
+        ...call,
+        readOnly: true,
+        maxAttempts: 1,
+      }),
+    startTrial: () => new Trial(writer),
     ...writesOf(writer, writeRefusal),
     parseQuery: (query, call) => parseQuery(reader, query, call),
     parseKey: async (text, call) =>
@@ -117,6 +120,11 @@ function contextOf(
     defaultTtl: new DefaultTtlCheck(store, name, `the collection ${name}`),
     keyLimit: new KeyLimit(store),
   };
+}
+
+function readsOf(records: Records<unknown>): StoredReader {
+  const { get, list, iterate, count, by } = records as unknown as StoredReader;
+  return { get, list, iterate, count, by: Object.assign(Object.create(null), by) };
 }
 
 function writesOf(context: Context, refusal: string | undefined): Writes {

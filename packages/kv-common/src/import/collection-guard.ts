@@ -188,7 +188,7 @@ export class CollectionGuard {
 }
 
 /** Whether an entry belongs to a collection or a queue. */
-export function isCollectionKey(key: Uint8Array, value: Uint8Array): boolean {
+export function isCollectionKey(key: Uint8Array, value?: Uint8Array): boolean {
   return partOf(key, value) !== undefined;
 }
 

@@ -4,7 +4,7 @@
  * as for duplicate keys.
  */
 import { CollectionGuard, type EntryLister } from "./collection-guard.js";
-import { InputError } from "./input-error.js";
+import { InputError, type Position } from "./input-error.js";
 import { jsonEntries } from "./json-entries.js";
 import { KeyMemory } from "./key-memory.js";
 import { type ImportEntry, type ImportOptions, RecordDecoder } from "./records.js";
@@ -28,6 +28,7 @@ export class EntryReader {
   readonly #seen = new KeyMemory();
   #collections: CollectionGuard | undefined;
   #lastKey: Buffer | undefined;
+  #isTable = false;
 
   constructor(options: ImportOptions = {}) {
     this.#decoder = new RecordDecoder(options);
@@ -46,6 +47,21 @@ export class EntryReader {
   /** The product whose export was recognized and decoded, if any. */
   get origin(): "etcd" | "consul" | undefined {
     return this.#decoder.origin;
+  }
+
+  /** Whether the input has turned out to be CSV or TSV, whose cells are all text. */
+  get isTable(): boolean {
+    return this.#isTable;
+  }
+
+  /** Adds a caller's warning about an entry to `warnings`. Its text must not depend on the entry. */
+  warn(text: string, position: Position): void {
+    this.#decoder.warn(text, position);
+  }
+
+  /** As `warn` if the user has accepted losses. @throws InputError otherwise */
+  lose(text: string, position: Position): void {
+    this.#decoder.lose(text, position);
   }
 
   /**
@@ -87,9 +103,9 @@ export class EntryReader {
       (chunk) => /\S/.test(chunk) || (length += chunk.length) > MAX_LEADING_BLANKS,
     );
     const { format } = this.#decoder.options;
-    const isTable =
+    this.#isTable =
       format === undefined ? /^\s*[^\s[{]/.test(head.join("")) : /^[ct]sv$/.test(format);
-    if (!isTable) return jsonEntries(text, this.#decoder);
+    if (!this.#isTable) return jsonEntries(text, this.#decoder);
     // Loaded on demand, so that other commands start without the CSV parser.
     const { tableEntries } = await import("./table.js");
     return tableEntries(text, this.#decoder);
@@ -107,7 +123,7 @@ export class EntryReader {
         decoder.lose(loss, entry);
       } else if (decoder.options.handlesSiblings !== true) decoder.lose(SIBLINGS_LOST, entry);
     }
-    if (decoder.options.isBatch === true) return;
+    if (decoder.options.isBatch === true || decoder.options.isPlain === true) return;
     if (!this.#seen.has(key)) this.#seen.add(key);
     else if (entry.isSibling === true) return;
     else if (decoder.keyName === "key") {

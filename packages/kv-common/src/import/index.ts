@@ -23,6 +23,12 @@ export {
 } from "./key-owners.js";
 export { type DirectWrite, LiveCollections } from "./live-collections.js";
 export { MAX_RECORD_LENGTH } from "./record-limit.js";
-export { decodeBytes, IMPORT_FORMATS, type ImportEntry, type ImportOptions } from "./records.js";
+export {
+  decodeBytes,
+  IMPORT_FORMATS,
+  type ImportEntry,
+  type ImportOptions,
+  normalizeName,
+} from "./records.js";
 export { readStoreKeys } from "./store-keys.js";
 export { decodeText } from "./text.js";

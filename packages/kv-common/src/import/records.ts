@@ -31,6 +31,11 @@ export interface ImportOptions {
   readonly valueField?: string | undefined;
   /** Stores each record as a JSON object. */
   readonly wholeRecord?: boolean | undefined;
+  /**
+   * With `wholeRecord`: whether the records are those of a collection. Their entries then have empty
+   * keys, and `keyField` only serves to find a table's header.
+   */
+  readonly isPlain?: boolean | undefined;
   /** The names of the columns of a table without a header. */
   readonly columns?: readonly string[] | undefined;
   readonly delimiter?: string | undefined;
@@ -79,7 +84,7 @@ const FOREIGN_FIELDS = {
 /** Fields that suggest an option in an error. A record is never decoded because it has them. */
 const FOREIGN_SIGNS = { etcd: /^(create|mod)revision$/, consul: /^(flags|lockindex)$/ };
 const FIELD_ADVICE = "select fields with --key-field and --value-field or --whole-record";
-const NOTHING = new Uint8Array(0);
+const NOTHING = /* @__PURE__ */ Buffer.alloc(0);
 const MAX_WARNINGS = 100;
 /** Longer names are compared exactly, because rewriting a huge cell takes much memory. */
 const MAX_NAME_LENGTH = 1024;
@@ -164,6 +169,8 @@ export class RecordDecoder {
 
   /** Converts a valid JSON object, or a `[key, value]` pair inside an array. */
   fromJson(json: string, at: Position): ImportEntry {
+    if (this.options.isPlain && json[0] !== "{")
+      throw new InputError(`expected a record as a JSON object, not ${excerpt(json)}`, at);
     if (json[0] === "{") {
       const parts = partsOf(json, 2 * MAX_FIELDS + 1);
       if (parts.length > 2 * MAX_FIELDS) {
@@ -189,7 +196,8 @@ export class RecordDecoder {
   }
 
   fromFields(list: readonly Field[], at: Position): ImportEntry {
-    const { valueField, wholeRecord } = this.options;
+    const { valueField, wholeRecord, isPlain } = this.options;
+    if (isPlain) return this.#plain(list, at);
     const fields = new Map<string, string>();
     for (const [name, json] of list) fields.set(normalizeName(name), json);
     if (fields.size < list.length) this.#resolveRepeats(list, fields, at);
@@ -197,8 +205,7 @@ export class RecordDecoder {
     const keyJson = fields.get(this.keyName);
     if (wholeRecord) {
       const key = this.#field(keyJson, "key", at);
-      const members = list.map(([name, json]) => `${JSON.stringify(name)}:${json}`);
-      return { ...at, key, value: this.#bytes(`{${members.join(",")}}`, "value", at) };
+      return { ...at, key, value: this.#bytes(objectOf(list), "value", at) };
     }
     if (this.options.isBatch && valueField === undefined && fields.has("type")) {
       if (operationType(list, fields, this.keyName, at) === "delete") {
@@ -228,6 +235,16 @@ export class RecordDecoder {
       throw new InputError('"expiresAtMs" is before 1974; it takes milliseconds, not seconds', at);
     }
     return { line: at.line, item: at.item, key, value, ttlMs, expiresAtMs };
+  }
+
+  #plain(list: readonly Field[], at: Position): ImportEntry {
+    const names = new Set<string>();
+    for (const [name] of list) {
+      if (names.has(name))
+        throw new InputError(`the field ${excerpt(name)} is given twice; remove one`, at);
+      names.add(name);
+    }
+    return { line: at.line, item: at.item, key: NOTHING, value: Buffer.from(objectOf(list)) };
   }
 
   /**
@@ -350,6 +367,10 @@ export class RecordDecoder {
       : "";
     throw new InputError(`the ${role} ${excerpt(text)} ${fault}${why}`, at);
   }
+}
+
+function objectOf(list: readonly Field[]): string {
+  return `{${list.map(([name, json]) => `${JSON.stringify(name)}:${json}`).join(",")}}`;
 }
 
 /** A batch takes `type` for the operation, unless the value's field is selected. */

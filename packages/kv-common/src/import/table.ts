@@ -191,10 +191,12 @@ function findLayout(head: string, decoder: RecordDecoder): Layout {
   if (format === undefined && /^\s*(\/[/*]|#|```).*\r?\n\s*[[{]/.test(head)) {
     throw new InputError("remove the comment or code fence around the JSON", { line: first + 1 });
   }
+  const advice = options.isPlain
+    ? "name the columns of a file without a header with --columns"
+    : "select other columns with --key-field and --value-field or --whole-record, or name " +
+      "those of a file without a header with --columns key,value";
   throw new InputError(
-    `expected JSON, or a CSV or TSV header with ${expected}, found ${excerpt(lines[first]?.trim() ?? "")}; ` +
-      "select other columns with --key-field and --value-field or --whole-record, or name " +
-      "those of a file without a header with --columns key,value",
+    `expected JSON, or a CSV or TSV header with ${expected}, found ${excerpt(lines[first]?.trim() ?? "")}; ${advice}`,
     { line: first + 1 },
   );
 }
