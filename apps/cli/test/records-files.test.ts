@@ -48,6 +48,7 @@ test.each<[string, string | Uint8Array, string?]>([
 
 test.each([
   ["price", " 12.50 ", { price: 12.5 }],
+  ["price", "1.2345E+03", { price: 1234.5 }],
   ["price", "0.125", { price: 0.125 }],
   ["price", "1.234,5", { price: 1234.5 }, "--decimal comma"],
   ["price", "1.234", { price: 1234 }, "--decimal comma"],

@@ -48,6 +48,7 @@ const KEY_FILE_LINES: Record<string, string> = {
   backup: "backup verify file",
   restore: "restore file",
   promote: "promote file",
+  records: "records --store folder",
 };
 
 test("a secret in place of its file is shown by no command", SLOW, async () => {

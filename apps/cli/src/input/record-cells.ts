@@ -60,8 +60,8 @@ const GROUPED = {
   point: /^[+-]?[1-9]\d{0,2}([,'’\s]\d{3})+(?=\.|$)/,
   comma: /^[+-]?[1-9]\d{0,2}([.'’\s]\d{3})+(?=,|$)/,
 };
-/** A spreadsheet saves a long number, such as an ID, in this form, and drops its last digits. */
-const SHORTENED = /^-?\d([.,]\d+)?E\+\d\d+$/;
+/** A spreadsheet saves a number of 12 or more digits, such as an ID, in this form, and drops the last. */
+const SHORTENED = /^-?\d([.,]\d+)?E\+(1[1-9]|[2-9]\d)$/;
 const TIME_WITH_OFFSET = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d{1,3}0*)?)?(Z|[+-]\d\d:?\d\d)$/;
 
 const EXPECTED: Readonly<Record<FieldType, string>> = {

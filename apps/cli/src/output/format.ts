@@ -12,9 +12,13 @@ export function oneOf(choices: readonly string[]): string {
   return `${allButLast}${choices.at(-1)}`;
 }
 
-/** `1 key`, `1,200 keys`. */
+/** `1 record`, `1,200 records`. */
+export function countOf(count: number, noun: string): string {
+  return `${formatCount(count)} ${noun}${count === 1 ? "" : "s"}`;
+}
+
 export function keyCount(count: number): string {
-  return `${formatCount(count)} key${count === 1 ? "" : "s"}`;
+  return countOf(count, "key");
 }
 
 /** A time since the Unix epoch in UTC, to the second. One that no date can hold stays a number. */

@@ -1,7 +1,7 @@
 /** The progress of a long command, on one line. */
 
 import type { Clock } from "../ports.js";
-import { counted, formatCount, formatDuration, formatSize } from "./format.js";
+import { countOf, formatCount, formatDuration, formatSize } from "./format.js";
 
 /** Time between two updates of the line: short enough to look alive. */
 export const PROGRESS_INTERVAL_MS = 200;
@@ -25,7 +25,7 @@ export function progressText({
   elapsedMs,
   noun = "key",
 }: Progress): string {
-  const keys = counted(entries, noun);
+  const keys = countOf(entries, noun);
   const rate = `${formatCount(Math.round((entries * 1_000) / Math.max(1, elapsedMs)))}/s`;
   if (totalBytes === undefined || totalBytes === 0) {
     return [keys, ...(bytes > 0 ? [formatSize(bytes)] : []), rate].join("  ");

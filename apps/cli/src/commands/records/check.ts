@@ -1,7 +1,7 @@
 /** The actions `verify` and `rebuild` of `titan records`. */
 
 import { EXIT } from "../../exit-codes.js";
-import { counted, formatCount } from "../../output/format.js";
+import { countOf, formatCount } from "../../output/format.js";
 import { ProgressMeter } from "../../output/progress.js";
 import type { Action } from "./open.js";
 
@@ -19,8 +19,8 @@ export function checkCollection(mode: "verify" | "rebuild"): Action {
     const { records, entries, repaired, problemCount, problems } = report;
     const json = { collection: collection.name, ...report };
     const entryCount = `${formatCount(entries)} index ${entries === 1 ? "entry" : "entries"}`;
-    const repairs = mode === "rebuild" ? `, and repaired ${counted(repaired, "problem")}` : "";
-    const summary = `Checked ${counted(records, "record")} and ${entryCount} without a schema${repairs}`;
+    const repairs = mode === "rebuild" ? `, and repaired ${countOf(repaired, "problem")}` : "";
+    const summary = `Checked ${countOf(records, "record")} and ${entryCount} without a schema${repairs}`;
     if (problemCount === 0) return print.done(summary, json);
     const shown = problems.length < problemCount ? `, of which ${problems.length} are shown` : "";
     const advice = problems.some(({ type }) => REPAIRABLE.includes(type))
@@ -28,7 +28,7 @@ export function checkCollection(mode: "verify" | "rebuild"): Action {
       : "Correct these records with 'titan records put' or 'delete', and rebuild.";
     await print.answer(json, ({ red }) => {
       const lines = problems.map(({ type, message }) => `${red(type)}\t${message}\n`);
-      return `${lines.join("")}${summary}: ${counted(problemCount, "problem")}${shown}. ${advice}\n`;
+      return `${lines.join("")}${summary}: ${countOf(problemCount, "problem")}${shown}. ${advice}\n`;
     });
     return EXIT.problemFound;
   };

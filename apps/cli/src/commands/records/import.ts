@@ -17,7 +17,7 @@ import { isRereadable, readChunks } from "../../input/read.js";
 import { CellReader } from "../../input/record-cells.js";
 import { FieldSamples } from "../../input/record-fields.js";
 import { parseRecord } from "../../input/record-json.js";
-import { counted, formatCount } from "../../output/format.js";
+import { countOf, formatCount } from "../../output/format.js";
 import { ProgressMeter } from "../../output/progress.js";
 import type { Ending } from "../../parse/command.js";
 import { ImportLimits } from "../import-limits.js";
@@ -64,7 +64,7 @@ export async function importRecords(
   const warnings = pass.reader.warnings.length > 0 ? pass.reader.warnings : undefined;
   const imported = dryRun ? 0 : checked;
   const json = { collection: collection.name, imported, checked, bytes, dryRun, warnings };
-  const records = counted(checked, "record");
+  const records = countOf(checked, "record");
   await print.done(
     dryRun ? `Checked ${records}; nothing was written` : `Imported ${records}`,
     json,
@@ -112,7 +112,7 @@ async function store({ collection, call }: RecordContext, pass: Pass): Promise<v
   } catch (error) {
     const { applied, unknown, wholeUpToLine } = counts;
     if (applied + unknown === 0) throw error;
-    const written = `${counted(applied, "record")} ${applied === 1 ? "was" : "were"} written`;
+    const written = `${countOf(applied, "record")} ${applied === 1 ? "was" : "were"} written`;
     const open = unknown === 0 ? "" : `, ${formatCount(unknown)} more may have been`;
     const upTo = `; those up to line ${formatCount(wholeUpToLine)} are among them`;
     throw new StoppedMidway(call.signal.aborted ? call.signal.reason : error, {

@@ -4,7 +4,7 @@ import { Buffer } from "node:buffer";
 import type { StoredIndexReader, StoredQuery, StoredReader } from "@titan/collections";
 import { StoppedMidway, UsageError } from "../../errors.js";
 import { EXIT } from "../../exit-codes.js";
-import { counted, formatSize } from "../../output/format.js";
+import { countOf, formatSize } from "../../output/format.js";
 import { jsonLine, shownJson } from "../../output/json.js";
 import { printable } from "../../output/printable.js";
 import { ProgressMeter } from "../../output/progress.js";
@@ -86,14 +86,14 @@ export async function exportRecords(context: RecordContext, values: readonly str
     if (meter.entries === 0) throw error;
     const rest = path === undefined ? "the output is incomplete" : `${path} was not written`;
     throw new StoppedMidway(call.signal.aborted ? call.signal.reason : error, {
-      text: `${counted(meter.entries, "record")} had been exported, ${rest}`,
+      text: `${countOf(meter.entries, "record")} had been exported, ${rest}`,
       counts: { exported: meter.entries },
       outcome: "not-applied",
     });
   } finally {
     await file?.discard();
   }
-  const text = `Exported ${counted(meter.entries, "record")}, ${formatSize(meter.bytes)}`;
+  const text = `Exported ${countOf(meter.entries, "record")}, ${formatSize(meter.bytes)}`;
   const json = { exported: meter.entries, bytes: meter.bytes, file: path ?? null };
   if (path !== undefined) return print.done(`${text}, to ${printable(Buffer.from(path))}`, json);
   if (print.isJson || (streams.isErrorTerminal && !isOnTerminal)) await print.summary(text, json);
