@@ -141,7 +141,7 @@ function commandSections(helps: Map<string, string>): string[] {
       return "";
     });
     const guide = GUIDES[name];
-    const shown = own.replace(/^Examples?:\n(?: .*\n?)+/m, "");
+    const shown = own.replace(/^Examples?:\n(?: .*\n?)+/m, "").replace(/^Options:\n(?! )/m, "");
     return [
       verbatim(`### titan ${name}`, withoutObviousArguments(shown)),
       ...(flags.length > 0 ? [`[Shared options](#shared-options): ${flags.join(", ")}`] : []),

@@ -37,7 +37,7 @@ export function withStoreOptions(command: CliCommand): CliCommand {
     .option(
       "--key-file <[id=]path>",
       "an encryption key of that store; repeatable",
-      (path, earlier: readonly string[] = []) => [...earlier, path],
+      (path, earlier: readonly string[] | undefined) => [...(earlier ?? []), path],
     );
 }
 

@@ -208,7 +208,7 @@ function withDecimalPoint(text: string, decimal: CellOptions["decimal"]): string
 
 /** `Date` would take 30 February for a day in March. */
 function isDate(text: string): boolean {
-  return /^\d{4}-\d\d-\d\d$/.test(text) && new Date(text).toJSON()?.startsWith(text) === true;
+  return /^\d{4}-\d\d-\d\d$/.test(text) && new Date(text).toJSON() === `${text}T00:00:00.000Z`;
 }
 
 function toTime(text: string): string | undefined {

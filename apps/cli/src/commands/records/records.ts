@@ -100,27 +100,12 @@ export function registerRecords(program: CliCommand): void {
     .option(
       "--remove <field>",
       "patch: remove a field; repeatable",
-      (name, earlier: string[] = []) => [...earlier, name],
+      (name, earlier: string[] | undefined) => [...(earlier ?? []), name],
     )
     .option("--ignore-missing", "delete: succeed even if the record does not exist")
     .option("-o, --output <path>", "export: write to this file, which appears only when complete")
-    .option("--no-snapshot", "export: read the latest data, not one instant")
-    .option("--dry-run", "import: check the file without storing anything")
-    .choiceOption("--format <name>", "import: the format (default: detected)", FORMATS)
-    .option("--encoding <name>", "import: the character encoding, such as windows-1252")
-    .option("--columns <names>", "CSV: the columns of a file without a header", (text) =>
-      text.split(","),
-    )
-    .option("--delimiter <character>", "CSV: the delimiter (default: detected)")
-    .option("--no-quotes", "CSV: quotes are ordinary characters")
-    .option(
-      "--types <list>",
-      `CSV: COLUMN=TYPE,… with ${COLUMN_TYPES.join(", ")}`,
-      parseColumnTypes,
-    )
-    .choiceOption("--decimal <mark>", "CSV: the decimal mark of numbers", ["point", "comma"])
-    .option("--accept-loss", "import: only warn of repeated keys and rounded numbers");
-  withStoreOptions(command)
+    .option("--no-snapshot", "export: read the latest data, not one instant");
+  withStoreOptions(withImportOptions(command))
     .addHelpText("after", HELP + (program.isShell ? "" : EXAMPLES))
     .plan(
       (
@@ -137,6 +122,25 @@ export function registerRecords(program: CliCommand): void {
           flags,
         ),
     );
+}
+
+function withImportOptions(command: CliCommand): CliCommand {
+  return command
+    .option("--dry-run", "import: check the file without storing anything")
+    .choiceOption("--format <name>", "import: the format (default: detected)", FORMATS)
+    .option("--encoding <name>", "import: the character encoding, such as windows-1252")
+    .option("--columns <names>", "CSV: the columns of a file without a header", (text) =>
+      text.split(","),
+    )
+    .option("--delimiter <character>", "CSV: the delimiter (default: detected)")
+    .option("--no-quotes", "CSV: quotes are ordinary characters")
+    .option(
+      "--types <list>",
+      `CSV: COLUMN=TYPE,… with ${COLUMN_TYPES.join(", ")}`,
+      parseColumnTypes,
+    )
+    .choiceOption("--decimal <mark>", "CSV: the decimal mark of numbers", ["point", "comma"])
+    .option("--accept-loss", "import: only warn of repeated keys and rounded numbers");
 }
 
 function plan(command: CliCommand, action: string, words: string[], flags: RecordFlags): Work {
