@@ -92,6 +92,7 @@ test.each([
   [Buffer.from(TABLE, "latin1"), "--encoding"],
   ['{"id":7,"name":"a","name":"b"}', "given twice"],
   ['{"id":7,"big":[12345678901234567890]}', "would be rounded"],
+  ['{"id":"7"}', "another key than 7"],
   ['{"id":7,"big":1e999}', "Infinity"],
   ['{"users":[{"id":7}]}', "primary key"],
   ['[[7,"Zoë"]]', "JSON object"],
@@ -113,7 +114,7 @@ test("in an empty collection, the user names the types of the columns that may n
 });
 
 test("JSON is stored as it is written, with a warning where it differs from the existing records", async () => {
-  const { records, stderr } = await load('{"id":"7","nmae":"Zoë"}');
-  expect(records).toEqual([{ id: "7", nmae: "Zoë" }]);
-  expect(stderr).toMatch(/"id" has another type.*"nmae" is new/s);
+  const { records, stderr } = await load('{"id":7,"price":"5","nmae":"Zoë"}');
+  expect(records).toEqual([{ id: 7, price: "5", nmae: "Zoë" }]);
+  expect(stderr).toMatch(/"price" has another type.*"nmae" is new/s);
 });

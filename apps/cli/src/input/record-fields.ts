@@ -69,13 +69,17 @@ export class FieldSamples {
   *odditiesOf(record: Record<string, unknown>): Generator<string> {
     if (this.recordCount === 0) return;
     for (const [name, value] of Object.entries(record)) {
-      const types = this.#fields.get(name)?.types;
-      if (types === undefined) yield `the field ${excerpt(name)} is new to the collection`;
-      if (types === undefined || types.size === 0 || value === null) continue;
-      const fits =
-        typeof value === "string" ? types.values().some(isText) : types.has(typeOfValue(value));
-      if (!fits) yield `the field ${excerpt(name)} has another type than in the existing records`;
+      if (!this.#fields.has(name)) yield `the field ${excerpt(name)} is new to the collection`;
+      else if (!this.fits(name, value))
+        yield `the field ${excerpt(name)} has another type than in the existing records`;
     }
+  }
+
+  /** Whether some sample has the value's type in that field, or none has any. */
+  fits(path: string, value: unknown): boolean {
+    const types = this.#fields.get(path)?.types;
+    if (types === undefined || types.size === 0 || value === null) return true;
+    return typeof value === "string" ? types.values().some(isText) : types.has(typeOfValue(value));
   }
 
   #addFields(object: Record<string, unknown>, outer: readonly string[]): void {

@@ -123,8 +123,14 @@ function contextOf(
 }
 
 function readsOf(records: Records<unknown>): StoredReader {
-  const { get, list, iterate, count, by } = records as unknown as StoredReader;
-  return { get, list, iterate, count, by: Object.assign(Object.create(null), by) };
+  const reader = records as unknown as StoredReader;
+  return {
+    get: (key, call) => reader.get(key, call),
+    list: (query) => reader.list(query),
+    iterate: (query) => reader.iterate(query),
+    count: (query) => reader.count(query),
+    by: Object.assign(Object.create(null), reader.by),
+  };
 }
 
 function writesOf(context: Context, refusal: string | undefined): Writes {

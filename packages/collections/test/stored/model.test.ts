@@ -50,7 +50,7 @@ function openProgram(db: Db, isDeriving: boolean, isNew: boolean) {
   return openCollection(db, "users", {
     schema: (isDeriving ? schema : plainSchema) as typeof schema,
     key: "id",
-    indexes: all as typeof indexes,
+    indexes: all,
     migrations: isNew ? [addLevel] : [],
   });
 }

@@ -129,7 +129,9 @@ interface Step {
 
 async function* walk(reader: KeyReader, { gte, lt }: KeyRange): AsyncGenerator<Step> {
   let [next, limit] = [gte, FIRST_SCAN];
-  while (next === undefined || lt === undefined || Buffer.compare(next, lt) < 0) {
+  const isAtEnd = (): boolean =>
+    next !== undefined && lt !== undefined && Buffer.compare(next, lt) >= 0;
+  while (!isAtEnd()) {
     const step = await scan(reader, { gte: next, lt, limit });
     if (step === undefined) return;
     yield step;

@@ -75,6 +75,7 @@ async function readKeyFile(path: string, ports: StoreKeyPorts): Promise<Buffer> 
       chunks.push(chunk);
     }
   } catch (error) {
+    // oxlint-disable-next-line preserve-caught-error -- the cause has the path, which may be a key
     throw new TypeError(
       `cannot read the key in ${existingPart(path)}: ${reasonWithoutPath(error)}; ` +
         "--key-file takes the path of a readable file, not the key itself",

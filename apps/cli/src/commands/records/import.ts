@@ -190,7 +190,12 @@ class Pass {
     for (const oddity of this.#input.fields.odditiesOf(record)) reader.warn(oddity, at);
     // With `acceptLoss`, repeated keys are still to be counted for the warning.
     if (this.#isChecked && !flags.acceptLoss) return record;
-    const key = Buffer.from(JSON.stringify(this.#keyOf(record, at)));
+    const primaryKey = this.#keyOf(record, at);
+    if (!this.#input.fields.fits(collection.definition.key, primaryKey)) {
+      const loss = `the primary key is a ${typeof primaryKey}, unlike all existing ones, and "7" is another key than 7`;
+      reader.lose(loss, at);
+    }
+    const key = Buffer.from(JSON.stringify(primaryKey));
     if (this.#keys.has(key))
       reader.lose(
         `the field "${collection.definition.key}" is not unique, so only the last record of a key is kept`,
