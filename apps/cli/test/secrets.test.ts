@@ -49,6 +49,7 @@ const KEY_FILE_LINES: Record<string, string> = {
   restore: "restore file",
   promote: "promote file",
   records: "records --store folder",
+  queue: "queue stats q --store folder",
 };
 
 test("a secret in place of its file is shown by no command", SLOW, async () => {
