@@ -21,8 +21,7 @@ const UNUSED =
 /** Large entry points that no program loads: Titan's for applications, and OpenTelemetry's drafts. */
 const UNUSED_ENTRIES = /^dist\/((fetch|sim|testing)$|experimental_|index-incubating)/;
 const LEGAL = /^(licen[cs]e|notice)/i;
-/** The SDK's fetch client is for other runtimes, and neither program loads it. */
-const OWN = /^($|bin|dist(?!\/fetch)|package\.json)/;
+const OWN = /^($|bin|dist|package\.json)/;
 
 const [given] = process.argv.slice(2);
 if (given === undefined || (existsSync(given) && readdirSync(given).length > 0)) {
