@@ -1,6 +1,7 @@
 /** Opens a shard's replica on this node: its state machine, and the Raft group that drives it. */
 import { isRaftHostError, type RaftGroup, type RaftHost } from "@titan/raft";
 import { groupOfShard } from "../model/map/cluster-map.js";
+import { retentionOf } from "./log-retention.js";
 import { OpenShardReplica, type ShardReplicaInit } from "./running-replica.js";
 import { ShardMachine } from "./shard-machine.js";
 import { resolveShardOptions } from "./shard-options.js";
@@ -27,6 +28,7 @@ export async function openShardReplica(
     options: resolveShardOptions(init.options),
     watchWrite: (write) => host.watchWrite(write),
   });
+  const raiseLimits = () => retentionOf(machine.stats(), init.replicasOnNode?.() ?? 1);
   let group: RaftGroup;
   try {
     group = await host.openGroup({
@@ -34,7 +36,7 @@ export async function openShardReplica(
       stateMachine: machine,
       successors: init.successors,
       ...(init.founders && { founders: { voters: init.founders } }),
-      options: { compaction: COMPACTION, ...init.group },
+      options: { compaction: { ...COMPACTION, raiseLimits }, ...init.group },
     });
   } catch (error) {
     // The host closes only state machines whose group it has opened, so close this one here.

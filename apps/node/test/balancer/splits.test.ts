@@ -290,31 +290,83 @@ describe("automatic splits", () => {
     expect(cluster.map.shards).toHaveLength(2);
   });
 
-  test("are triggered by having more nodes than the replication factor, but not by a replacement node", () => {
+  /** Lets time pass, and returns the number of shards. */
+  const run = (cluster: SplittingCluster, seconds: number, utilization = 0): number => {
+    cluster.utilization = utilization;
+    const endMs = cluster.nowMs + 1000 * seconds;
+    for (; cluster.nowMs < endMs; cluster.nowMs += 10_000) cluster.settle();
+    return cluster.map.shards.length;
+  };
+  const leave = (cluster: SplittingCluster, node: number): void =>
+    cluster.apply({ type: "set-node-state", node, state: "leaving" });
+
+  test.each([
+    [1, 3, 1],
+    [3, 3, 1],
+    [5, 5, 1],
+    [5, 3, 8],
+    [9, 3, 16],
+    [2, 1, 8],
+  ])("are not needed by %i founders with %i replicas, who begin with %i", (nodes, factor, count) => {
+    const cluster = new SplittingCluster(nodes, "auto", factor);
+    expect([cluster.map.shards.length, run(cluster, 4_000)]).toEqual([count, count]);
+  });
+
+  test("are triggered once nodes have outnumbered the replication factor for an hour", () => {
     const cluster = new SplittingCluster(3, "auto");
+    run(cluster, 7_200);
+    cluster.addNode();
+    expect(run(cluster, 1_800)).toBe(1);
+    // A restart does not begin the hour again.
+    cluster.down.add(4);
+    run(cluster, 60);
+    cluster.down.clear();
+    expect([run(cluster, 1_730), run(cluster, 20)]).toEqual([1, 8]);
+    expect(reasonsOf(cluster)).toEqual(Array.from({ length: 7 }, () => "nodes"));
+  });
+
+  test.each([
+    [3, 1],
+    [6, 8],
+  ])("are not triggered by replacing %i nodes in turn, each joining first", (nodes, shards) => {
+    const cluster = new SplittingCluster(nodes, "auto");
+    run(cluster, 7_200);
+    cluster.addNode();
+    for (let old = 1; old <= nodes; old += 1) {
+      run(cluster, 1_500);
+      // The next node joins before this one leaves, so the surplus never ends.
+      if (old < nodes) cluster.addNode();
+      leave(cluster, old);
+    }
+    expect(run(cluster, 7_200)).toBe(shards);
+  });
+
+  test("are not triggered by the replacement of a dead node, even if that returns briefly", () => {
+    const cluster = new SplittingCluster(3, "auto");
+    run(cluster, 7_200);
     cluster.down.add(3);
     cluster.addNode();
-    expect(cluster.plan()).not.toMatchObject({ step: { type: "grow-shards" } });
+    run(cluster, 7_200);
     cluster.down.clear();
-    cluster.settle();
-    expect(reasonsOf(cluster)).toEqual(Array.from({ length: 7 }, () => "nodes"));
+    expect(run(cluster, 600)).toBe(1);
+  });
+
+  test("are not triggered by load while every node has every shard", () => {
+    expect(run(new SplittingCluster(3, "auto"), 7_200, 1)).toBe(1);
   });
 
   test("are triggered by five minutes of saturation, until there is one shard per node", () => {
     const cluster = new SplittingCluster(3, "auto");
-    const run = (seconds: number, utilization: number): number => {
-      cluster.utilization = utilization;
-      for (
-        const endMs = cluster.nowMs + 1000 * seconds;
-        cluster.nowMs < endMs;
-        cluster.nowMs += 10_000
-      )
-        cluster.settle();
-      return cluster.map.shards.length;
-    };
-    expect([run(290, 1), run(30, 0.5), run(290, 1), run(30, 1), run(3600, 1)]).toEqual([
-      1, 1, 1, 2, 4,
-    ]);
+    cluster.addNode();
+    const loads = [
+      [290, 1],
+      [30, 0.5],
+      [290, 1],
+      [30, 1],
+      [2_000, 1],
+    ] as const;
+    const counts = loads.map(([seconds, utilization]) => run(cluster, seconds, utilization));
+    expect(counts).toEqual([1, 1, 1, 2, 4]);
     expect(reasonsOf(cluster)).toEqual(["load", "load", "load"]);
   });
 });

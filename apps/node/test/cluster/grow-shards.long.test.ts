@@ -1,4 +1,5 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { GROWTH_LIMITS } from "../../src/cluster/balancer/growth-policy.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 
 const WAIT_MS = 180_000;
@@ -61,9 +62,10 @@ test("a cluster adds shards on request when it can, and restarts with its origin
   for (const key of KEYS) expect(await cluster.client("n4").get(key)).toBe(key);
 });
 
-test("a cluster with automatic sharding starts with one shard, and splits it when a node joins", {
+test("a cluster with automatic sharding starts with one shard, and splits it for a node that stays", {
   timeout: 300_000,
 }, async () => {
+  using _limit = vi.spyOn(GROWTH_LIMITS, "memberMs", "get").mockReturnValue(1_000);
   await using cluster = await TestCluster.start({
     nodes: 2,
     shards: "auto",

@@ -61,7 +61,8 @@ test("a saturated leader's shard is split", async () => {
   vi.spyOn(MemoryDisk.prototype, "ports").mockImplementation(function (this: MemoryDisk) {
     return { ...ports.call(this), cpuUsage };
   });
-  await using rig = await start({ nodes: 2 });
+  await using rig = await start({ nodes: 1, replicationFactor: 1 });
+  await rig.cluster.add();
   expect(await rig.firstReason(() => rig.client.put("key", "", CALL))).toBe("load");
 });
 

@@ -102,6 +102,11 @@ export interface CompactionOptions {
    * as many bytes in the log, if those are fewer than `keepEntries` entries. @default Infinity
    */
   readonly checkpointBytes?: number;
+  /**
+   * Raises `everyBytes` and `everyEntries` for now, for example to the size of the state. It is called
+   * when the group opens, and before each checkpoint or snapshot. Lower values are ignored.
+   */
+  readonly raiseLimits?: () => Pick<CompactionOptions, "everyBytes" | "everyEntries">;
 }
 
 export interface GroupOptions {
@@ -198,6 +203,7 @@ export const COMPACTION_OPTIONS = {
   keepBytes: { default: Infinity, check: atLeast(0, Infinity) },
   checkpointEntries: { default: Infinity, check: atLeast(1, Infinity) },
   checkpointBytes: { default: Infinity, check: atLeast(1, Infinity) },
+  raiseLimits: { default: () => ({}), check: (name, value) => requireType(name, value, "function") },
 } satisfies OptionTable<CompactionOptions>;
 
 export type ResolvedHostOptions = Required<RaftHostOptions>;

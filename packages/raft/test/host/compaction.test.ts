@@ -46,6 +46,7 @@ async function openCompaction() {
     everyEntries: 1,
     keepEntries: 0,
     keepBytes: Infinity,
+    raiseLimits: () => ({}),
     checkpointEntries: Infinity,
     checkpointBytes: Infinity,
   };

@@ -100,6 +100,19 @@ test("the log stays bounded if members restart more often than they compact", as
   }
 });
 
+test("raised limits keep the log for an absent member across a restart, until they fall", async () => {
+  world = new HostWorld();
+  const machines = [1, 2, 3].map(() => new DiskJournalMachine());
+  let everyBytes = 100 * COMMAND.length;
+  const raised = { ...WITH_CHECKPOINTS, raiseLimits: () => ({ everyBytes }) };
+  const { leader, absent } = await startWithAbsentMember(raised, (id) => machines[id - 1]!);
+  await write(leader, 40);
+  const restarted = await restart(machines, absent, raised);
+  expect((await write(restarted, 40)).at(-1)).toBeGreaterThan(80);
+  everyBytes = Number.NaN;
+  expect((await write(restarted, 5)).at(-1)).toBeLessThanOrEqual(20);
+});
+
 test("a log that is already too long is compacted after a start, without a write", async () => {
   world = new HostWorld();
   const machines = [1, 2, 3].map(() => new DiskJournalMachine());

@@ -4,10 +4,14 @@
  *
  * A split cannot divide the keys of one hash tag. The size limits therefore apply to the median
  * shard, which a few large tags do not affect. High load adds shards only while there are more
- * nodes than shards.
+ * nodes than shards, and than replicas of a shard: a node that has every shard does every write.
+ *
+ * Shards never merge, so nodes count only once they have been in the cluster together for a while.
+ * A node that joins shortly before the one that it replaces leaves then causes no split.
  */
 
 import { type ClusterMap, MAX_SHARDS } from "../../model/map/cluster-map.js";
+import { shardsForNodes } from "../../model/map/genesis.js";
 import { layoutOf } from "../../model/map/shard-layout.js";
 import type { SPLIT_REASONS } from "../../model/map/splits.js";
 import type { ClusterFacts, Step } from "./facts.js";
@@ -23,6 +27,8 @@ export const GROWTH_LIMITS = {
    */
   maxShardKeys: 1_000_000,
   saturatedMs: 5 * 60_000,
+  /** How long a node has to be a member before shards are added for it. */
+  memberMs: 60 * 60_000,
 };
 
 /**
@@ -31,24 +37,36 @@ export const GROWTH_LIMITS = {
  * shards.
  */
 const SHARDS_PER_FULL_NODE = 8;
-/** With fewer replicas per node, the data cannot be distributed evenly. */
-const MIN_REPLICAS_PER_NODE = 4;
+/** A node that is silent for longer begins its time as a member again. A restart is quicker. */
+const ABSENCE_MS = 5 * 60_000;
 /**
  * A period of saturation continues if the load drops for at most this long, as it does when leaders
  * move.
  */
 const DIP_MS = 15_000;
 
+/** The active nodes that respond. So a node that replaces a dead one adds nothing. */
+interface NodeCounts {
+  readonly present: number;
+  /** Those of them that have been present for `memberMs`. */
+  readonly lasting: number;
+}
+
+interface Period {
+  readonly sinceMs: number;
+  readonly lastMs: number;
+}
+
+/** Its periods are not replicated, so a new balancer starts to measure them again. */
 export class GrowthPolicy {
-  /**
-   * The current period of saturation. It is not replicated, so a new balancer starts to measure
-   * again.
-   */
-  #saturation: { readonly sinceMs: number; readonly lastMs: number } | undefined;
+  #saturation: Period | undefined;
+  /** For each active node, the period in which it has responded. */
+  #presence = new Map<number, Period>();
 
   /** Records the current load, and returns a step for the caller to perform if one is due. */
   next(facts: ClusterFacts, nowMs: number): Step | undefined {
     const { map } = facts;
+    const nodes = this.#countNodes(facts, nowMs);
     if (map.isAutoSplit !== true || map.isBalancerPaused || map.growth !== undefined) {
       this.#saturation = undefined;
       return undefined;
@@ -58,10 +76,28 @@ export class GrowthPolicy {
     const isKnown = ({ shard }: { shard: number }) =>
       facts.shards.has(shard) && !isChanging(facts, shard);
     if (map.shards.length >= MAX_SHARDS || !map.shards.every(isKnown)) return undefined;
-    const reason = reasonToGrow(facts, isSaturated);
+    const reason = reasonToGrow(facts, nodes, isSaturated);
     return reason === undefined
       ? undefined
       : { type: "grow-shards", target: nextEvenCount(map), reason };
+  }
+
+  #countNodes({ map, reachable }: ClusterFacts, nowMs: number): NodeCounts {
+    const before = this.#presence;
+    this.#presence = new Map();
+    const counts = { present: 0, lasting: 0 };
+    for (const { number } of map.nodes.filter(({ state }) => state === "active")) {
+      const period = before.get(number);
+      if (reachable.has(number)) {
+        const sinceMs = period?.sinceMs ?? nowMs;
+        this.#presence.set(number, { sinceMs, lastMs: nowMs });
+        counts.present += 1;
+        if (nowMs - sinceMs >= GROWTH_LIMITS.memberMs) counts.lasting += 1;
+      } else if (period !== undefined && nowMs - period.lastMs <= ABSENCE_MS) {
+        this.#presence.set(number, period);
+      }
+    }
+    return counts;
   }
 
   #saturatedMs(facts: ClusterFacts, nowMs: number): number {
@@ -78,9 +114,10 @@ export class GrowthPolicy {
 
 function reasonToGrow(
   facts: ClusterFacts,
+  nodes: NodeCounts,
   isSaturated: boolean,
 ): (typeof SPLIT_REASONS)[number] | undefined {
-  const { map, reachable, reports } = facts;
+  const { map, reports } = facts;
   const { maxShardBytes, maxShardKeys } = GROWTH_LIMITS;
   const count = map.shards.length;
   const all = [...(reports ?? [])];
@@ -94,13 +131,9 @@ function reasonToGrow(
   if (mostExceed("liveBytes", maxShardBytes) || mostCrowd("disk")) return "size";
   const hasMemoryIndex = all.some(([, { room }]) => room?.keyMemory !== undefined);
   if ((hasMemoryIndex && mostExceed("keys", maxShardKeys)) || mostCrowd("memory")) return "keys";
-  // A node that replaces a dead one does not make the cluster larger.
-  const nodes = map.nodes.filter(
-    ({ state, number }) => state === "active" && reachable.has(number),
-  ).length;
   const factor = map.replicationFactor;
-  if (nodes > factor && count * factor < MIN_REPLICAS_PER_NODE * nodes) return "nodes";
-  return isSaturated && nodes > count ? "load" : undefined;
+  if (count < shardsForNodes(nodes.lasting, factor)) return "nodes";
+  return isSaturated && nodes.present > Math.max(count, factor) ? "load" : undefined;
 }
 
 /**

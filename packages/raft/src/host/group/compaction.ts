@@ -34,7 +34,9 @@ const SILENT_TIMEOUTS = 10;
 export class Compaction {
   readonly #group: HostedGroup;
   readonly #storage: LogStorage;
-  readonly #options: Required<CompactionOptions>;
+  readonly #given: Required<CompactionOptions>;
+  /** The given options, with their limits as they were last raised. */
+  #options: Required<CompactionOptions>;
   #bytes = 0;
   #entries = 0;
   /** About how many bytes of commands stay in the log for members that get a snapshot. */
@@ -65,7 +67,8 @@ export class Compaction {
   constructor(group: HostedGroup, storage: LogStorage, options: Required<CompactionOptions>) {
     this.#group = group;
     this.#storage = storage;
-    this.#options = options;
+    this.#given = options;
+    this.#options = withRaisedLimits(options);
     this.#keepEntries = options.keepEntries;
     const snapshot = this.#storage.snapshot();
     const index = snapshot?.meta.index ?? INDEX_ZERO;
@@ -73,7 +76,7 @@ export class Compaction {
     if (!this.#hasCheckpoints) return;
     // Entries that checkpoints left for absent members still count after a restart.
     this.#entries = Math.max(0, index - this.#storage.firstIndex() - options.keepEntries);
-    const { keepBytes, everyBytes } = options;
+    const { keepBytes, everyBytes } = this.#options;
     if (keepBytes === Infinity) return;
     const { bytes } = measureBack(storage, index, keepBytes + everyBytes);
     this.#bytes = Math.max(0, bytes - keepBytes);
@@ -190,7 +193,8 @@ export class Compaction {
         this.#isBusy = false;
         return undefined;
       }
-      this.#isCheckpoint = !this.#mustCut;
+      this.#options = withRaisedLimits(this.#given);
+      this.#isCheckpoint = this.#hasCheckpoints && !this.#mustCut;
       // Estimate how many entries fit in `checkpointBytes`, from the average size of recent entries.
       const fitting = Math.ceil((sinceLast * checkpointBytes) / this.#bytesSinceTry);
       this.#keepEntries = this.#isCheckpoint && fitting < keepEntries ? fitting : keepEntries;
@@ -399,6 +403,16 @@ export class Compaction {
   #reportFailure(error: unknown): void {
     this.#group.host.observer.onSnapshotFailed?.(this.#group.id, error);
   }
+}
+
+function withRaisedLimits(options: Required<CompactionOptions>): Required<CompactionOptions> {
+  const raised = options.raiseLimits();
+  // A comparison ignores NaN, with which the log would never be cut.
+  const higher = (name: keyof typeof raised): number => {
+    const value = raised[name] ?? 0;
+    return value > options[name] ? value : options[name];
+  };
+  return { ...options, everyBytes: higher("everyBytes"), everyEntries: higher("everyEntries") };
 }
 
 /**
