@@ -16,7 +16,7 @@ import { createBackupService } from "../recovery/backup/backup-service.js";
 import { createFeedService } from "../recovery/feed/feed-service.js";
 import { createQuorumFeedService } from "../recovery/feed/quorum-feed-service.js";
 import type { Recovery } from "../recovery/open-recovery.js";
-import { createSnapshotService } from "../recovery/snapshots/snapshot-service.js";
+import { createSnapshotCalls, createSnapshotService } from "../recovery/snapshots/snapshot-service.js";
 import { createStandbyService } from "../recovery/standby/standby-service.js";
 import { toKvLimits } from "../routing/open-routing.js";
 import { createPipelineService, type PipelinedShards } from "./grpc/pipeline-service.js";
@@ -41,8 +41,9 @@ export function createCallPath(setup: HandlerSetup): CallPath {
     return cluster;
   };
   const kvCalls = new KvCalls(opened);
+  const snapshotCalls = createSnapshotCalls(opened, settings.maxSnapshotAge, toKvLimits(settings));
   let pipelined: PipelinedShards | undefined;
-  const shards = () => (pipelined ??= setup.cluster() && { kvCalls, router: opened().router });
+  const shards = () => (pipelined ??= setup.cluster() && { kvCalls, snapshotCalls, router: opened().router });
   const handlers: ContractHandlers = {
     ...kvHandlers(opened, kvCalls, calls, settings),
     ...createPipelineService(shards, calls, requestTimeout, () => founding.refusal()),
@@ -50,7 +51,7 @@ export function createCallPath(setup: HandlerSetup): CallPath {
     ...createBackupService(opened, calls, settings),
     ...createFeedService(opened, calls, requestTimeout),
     ...createQuorumFeedService(opened, calls, requestTimeout),
-    ...createSnapshotService(opened, calls, settings, toKvLimits(settings)),
+    ...createSnapshotService(snapshotCalls, calls, requestTimeout),
     ...createClusterService({ ...setup, cluster: opened, openCluster: setup.cluster }, adminCalls),
     ...createStandbyService(opened, access, adminCalls),
     ...createQuotaService(opened, adminCalls),

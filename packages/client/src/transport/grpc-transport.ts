@@ -42,10 +42,11 @@ import {
   type Connection,
   type Endpoint,
   HandshakeFailure,
+  RpcFailure,
   type Transport,
 } from "../model/ports.js";
 import { ConnectionCredentials, Credentials, isUnauthenticated } from "./credentials.js";
-import { connectionLost } from "./failure-mapping.js";
+import { connectionLost, STATUS } from "./failure-mapping.js";
 import { toRpcFailure } from "./grpc-failure.js";
 import { adaptToLink, keepAliveWhileDraining, ProcessHold } from "./grpc-internals.js";
 import {
@@ -302,7 +303,9 @@ class GrpcConnection implements Connection {
   ): Promise<unknown> {
     if (isUnauthenticated(error))
       return this.#credentials.fail(error, authorization, signalOf(end));
-    if (!(error instanceof AnswerTooLarge)) throw error;
+    // A node of the last release serves snapshots only in unary calls.
+    const needsUnary = CALLS[$case].service === "snapshot" && isUnimplemented(error);
+    if (!needsUnary && !(error instanceof AnswerTooLarge)) throw error;
     return this.#callUnary($case as keyof UnaryCalls, value, signalOf(end), timeLeftMs);
   }
 
@@ -494,4 +497,8 @@ class GrpcConnection implements Connection {
       return new Error("the connection failed", { cause: error });
     }
   }
+}
+
+function isUnimplemented(error: unknown): boolean {
+  return error instanceof RpcFailure && error.status === STATUS.UNIMPLEMENTED;
 }

@@ -7,6 +7,7 @@ import { KvCalls } from "../../calls/rpc/kv-calls.js";
 import { invalidField, KvError, starting } from "../../model/kv/kv-error.js";
 import { MemoryBudget, Reservation, takeMemory } from "../../model/memory-budget.js";
 import type { RequestScope } from "../../model/request-scope.js";
+import type { SnapshotCalls } from "../../recovery/snapshots/snapshot-service.js";
 import type { Router } from "../../routing/router.js";
 import { createPipelineService } from "./pipeline-service.js";
 
@@ -34,7 +35,8 @@ function rig(
     leaderElsewhere: () => state.leader,
     positionOf: (shard: number) => shard + 1,
   } as unknown as Router;
-  const current = () => (state.isOpen ? { kvCalls, router } : undefined);
+  const snapshotCalls = {} as SnapshotCalls;
+  const current = () => (state.isOpen ? { kvCalls, snapshotCalls, router } : undefined);
   const service = createPipelineService(current, unrestrictedCalls(admission), 1_000, starting);
   const client = new AbortController();
   const requests: unknown[] = [];

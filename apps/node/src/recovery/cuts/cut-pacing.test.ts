@@ -4,7 +4,7 @@ import { CutPacing, type EndedAttempt } from "./cut-pacing.js";
 /** The pacing after attempts that all begin and end at time 0. */
 function after(...attempts: Partial<EndedAttempt>[]): CutPacing {
   const pacing = new CutPacing();
-  const quick = { startedMs: 0, frozenMs: undefined, delayMs: 0, probeMs: 0, openCuts: 0 };
+  const quick = { startedMs: 0, frozenMs: 0, delayMs: 0, probeMs: 0, openCuts: 0 };
   for (const attempt of attempts) pacing.note({ outcome: "taken", ...quick, ...attempt }, 0);
   return pacing;
 }
@@ -18,6 +18,11 @@ test("open cuts, delays and failures each lengthen the rest", () => {
     after(failed, failed),
   ];
   expect(pacings.map((pacing) => pacing.restMs(0))).toEqual([10, 50, 300, 200]);
+});
+
+test("cuts without a freeze are spaced out only if many are open", () => {
+  const rests = [0, 4, 6, 60].map((openCuts) => after({ frozenMs: undefined, openCuts }).restMs(0));
+  expect(rests).toEqual([2, 2, 20, 100]);
 });
 
 test("sustained delays use up the credit, and then cost at most a second", () => {

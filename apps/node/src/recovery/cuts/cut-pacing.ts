@@ -5,6 +5,11 @@
  * within their limit.
  */
 const SPACING = { perOpenCutMs: 10, maxMs: 100 };
+/**
+ * A cut without a freeze is only a log entry, so a few open ones do not count. The least spacing bounds
+ * the views that replicas keep for late claims.
+ */
+const UNFROZEN = { freeCuts: 4, minMs: 2 };
 /** After a cut has delayed writes, the next cut waits for this multiple of the delay. */
 const REST_PER_DELAY = 3;
 /**
@@ -56,7 +61,7 @@ export class CutPacing {
   }
 
   note(attempt: EndedAttempt, nowMs: number): void {
-    const { outcome, startedMs, frozenMs, delayMs, probeMs, openCuts } = attempt;
+    const { outcome, startedMs, frozenMs, delayMs, probeMs } = attempt;
     this.#probeMs = delayMs <= RECOVERY.delayPerProbe * probeMs ? probeMs : 0;
     this.#failures = outcome === "failed" ? this.#failures + 1 : 0;
     if (outcome === "reused") return;
@@ -65,14 +70,15 @@ export class CutPacing {
       this.freezeMs = Math.max(MIN_FREEZE_MS, margin * frozenMs);
     }
     const restedMs = nowMs + REST_PER_DELAY * delayMs;
-    this.#nextStartMs = Math.max(startedMs + this.#spacingMs(openCuts), restedMs);
+    this.#nextStartMs = Math.max(startedMs + this.#spacingMs(attempt), restedMs);
     if (outcome === "taken") this.#charge(delayMs, nowMs);
   }
 
-  #spacingMs(openCuts: number): number {
+  #spacingMs({ openCuts, frozenMs }: EndedAttempt): number {
     if (this.#failures > 0)
       return Math.min(BACKOFF.maxMs, BACKOFF.firstMs * 2 ** (this.#failures - 1));
-    return Math.min(SPACING.maxMs, SPACING.perOpenCutMs * (1 + openCuts));
+    const counted = frozenMs === undefined ? openCuts - UNFROZEN.freeCuts : openCuts + 1;
+    return Math.min(SPACING.maxMs, Math.max(UNFROZEN.minMs, SPACING.perOpenCutMs * counted));
   }
 
   #charge(delayMs: number, nowMs: number): void {

@@ -15,7 +15,7 @@ import { viewLost } from "./cut-types.js";
 /** How long a view waits for its first claim. */
 const CLAIM_WITHIN_MS = 5_000;
 /** Limits the unclaimed views. Even at the highest rate of cuts, each stays for over a second. */
-const MAX_RECENT = 128;
+const MAX_RECENT = 512;
 /** Limits the claimed views, because commands and scans need most of the store's 4,096 snapshots. */
 const MAX_CLAIMED = 1024;
 

@@ -23,10 +23,16 @@ export function derivedView(base: StoreView, overrides: Partial<StoreView>): Sto
 /** @param changes at most one for each key. Releasing the result releases `base`. */
 export function overlayView(base: StoreView, changes: readonly StoreChange[]): StoreView {
   if (changes.length === 0) return base;
-  const byName = new Map(changes.map((change) => [toMapKey(change.key), change]));
-  const sorted = changes.toSorted((a, b) => Buffer.compare(a.key, b.key));
+  // Every replica makes a view for each cut, but most are never read. So the changes are indexed late.
+  let byName: ReadonlyMap<string, StoreChange> | undefined;
+  const changeOf = (key: Uint8Array): StoreChange | undefined => {
+    byName ??= new Map(changes.map((change) => [toMapKey(change.key), change]));
+    return byName.get(toMapKey(key));
+  };
+  let inOrder: readonly StoreChange[] | undefined;
+  const sorted = () => (inOrder ??= changes.toSorted((a, b) => Buffer.compare(a.key, b.key)));
   const getSync = (key: Uint8Array): Uint8Array | undefined => {
-    const change = byName.get(toMapKey(key));
+    const change = changeOf(key);
     return change === undefined ? base.getSync(key) : change.value;
   };
   function* walk<Row>(
@@ -34,7 +40,7 @@ export function overlayView(base: StoreView, changes: readonly StoreChange[]): S
     scan: (part: KeyRange) => Iterable<Row>,
     toRow: (key: Uint8Array, value: Uint8Array) => Row,
   ): Generator<Row> {
-    const inside = sorted.filter(({ key }) => isInside(key, range));
+    const inside = sorted().filter(({ key }) => isInside(key, range));
     const [start, end] = range.reverse === true ? ["lt", "gt"] : ["gt", "lt"];
     let rest = range;
     for (const { key, value } of range.reverse === true ? inside.reverse() : inside) {
@@ -46,7 +52,7 @@ export function overlayView(base: StoreView, changes: readonly StoreChange[]): S
   }
   const withChanges = (range: KeyRange, { count, last }: PartialCount): PartialCount => {
     let added = 0;
-    for (const { key, value } of sorted) {
+    for (const { key, value } of sorted()) {
       if (last !== undefined && Buffer.compare(key, last) > 0) break;
       if (isInside(key, range)) added += Number(value !== undefined) - Number(base.has(key));
     }
@@ -56,7 +62,7 @@ export function overlayView(base: StoreView, changes: readonly StoreChange[]): S
   return derivedView(base, {
     getSync,
     has(key) {
-      const change = byName.get(toMapKey(key));
+      const change = changeOf(key);
       return change === undefined ? base.has(key) : change.value !== undefined;
     },
     keysSync: (range) =>
