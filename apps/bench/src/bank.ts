@@ -42,9 +42,9 @@ export class Bank {
   readonly #balances: number[];
   readonly #random = new Random(1);
 
-  constructor(contention: Contention, prefix = "") {
+  constructor(contention: Contention) {
     this.#balances = Array.from({ length: ACCOUNTS[contention] }, () => 0);
-    this.keys = this.#balances.map((_, at) => `${prefix}${contention}-${at}`.padEnd(16, "."));
+    this.keys = this.#balances.map((_, at) => `${contention}-${at}`.padEnd(16, "."));
   }
 
   run(transfer: Transfer): Promise<unknown> {

@@ -145,7 +145,8 @@ function spawnNode(
 ): { child: ChildProcess; directory: string } {
   const directory = mkdtempSync(join(tmpdir(), "titan-cli-server-"));
   const child = spawn(process.execPath, [binary, "--data-dir", directory, ...args], {
-    env: environment(),
+    // Several shards show faults that the default of one would hide.
+    env: { ...environment(), TITAN_SHARDS: "4" },
     stdio: ["ignore", "ignore", "inherit", "ipc"],
   });
   return { child, directory };

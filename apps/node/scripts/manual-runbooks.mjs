@@ -300,8 +300,8 @@ async function assertUpgraded() {
 
 /** @returns steps for the runbooks' comments, and by section its check or why it cannot run */
 export function prepareRunbooks(nodeProfile, profile) {
-  // Replicas move one after the other, so fewer shards save time. The variable overrides the
-  // runbooks' `auto`, so that they also run on several shards.
+  // The runbooks must also work after a split. Replicas move one after the other, so few shards
+  // save time.
   nodeProfile.push("export TITAN_SHARDS=4");
   const hasDisks = SMALL_DISKS.every((machine) => mountDisk(machine, 400 * MIB));
   return {

@@ -21,7 +21,13 @@ let closeNode: () => Promise<void>;
 beforeAll(async () => {
   const dataDir = await mkdtemp(join(tmpdir(), "titan-node-"));
   const addresses = { grpcAddr: "127.0.0.1:0", raftAddr: "127.0.0.1:0" };
-  const node = await startNode({ ...addresses, dataDir, sync: "never", shutdownTimeout: "5s" });
+  const node = await startNode({
+    ...addresses,
+    dataDir,
+    shards: 16,
+    sync: "never",
+    shutdownTimeout: "5s",
+  });
   connect = () => new TitanClient({ endpoints: [node.address], timeoutMs: 25_000 });
   client = connect();
   closeNode = async () => {

@@ -310,7 +310,7 @@ describe("when a node becomes unavailable", () => {
 
   test("a crash gives each call in flight a correct outcome", () =>
     withDirectory(async (directory) => {
-      const args = ["--data-dir", directory, "--log-level", "warn"];
+      const args = ["--data-dir", directory, "--shards", "4", "--log-level", "warn"];
       const sums = { applied: 0, "not-applied": 0, unknown: 0 };
       await withSpawnedNode(args, async ({ child, listening, ended }) => {
         const client = new TitanClient({ endpoints: [await listening], timeoutMs: 10_000 });

@@ -22,6 +22,7 @@ async function withDisk(
   const node = await startNode({
     grpcAddr: "127.0.0.1:0",
     dataDir: "/data",
+    shards: 16,
     shutdownTimeout: "2s",
     ports: { fileSystem, processes },
   });

@@ -54,7 +54,7 @@ const PLAN = {
   founding: "peers",
   faults: [],
   collections: [],
-  settings: { shards: 16, replicationFactor: 3, auditInterval: 0 },
+  settings: { shards: 1, replicationFactor: 3, auditInterval: 0 },
   cacheBytes: 32 * MIB,
   log: { segmentBytes: 4 * MIB, maxBatchBytes: 2 * MIB },
   store: {},

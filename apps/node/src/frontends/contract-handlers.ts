@@ -16,7 +16,10 @@ import { createBackupService } from "../recovery/backup/backup-service.js";
 import { createFeedService } from "../recovery/feed/feed-service.js";
 import { createQuorumFeedService } from "../recovery/feed/quorum-feed-service.js";
 import type { Recovery } from "../recovery/open-recovery.js";
-import { createSnapshotCalls, createSnapshotService } from "../recovery/snapshots/snapshot-service.js";
+import {
+  createSnapshotCalls,
+  createSnapshotService,
+} from "../recovery/snapshots/snapshot-service.js";
 import { createStandbyService } from "../recovery/standby/standby-service.js";
 import { toKvLimits } from "../routing/open-routing.js";
 import { createPipelineService, type PipelinedShards } from "./grpc/pipeline-service.js";
@@ -43,7 +46,8 @@ export function createCallPath(setup: HandlerSetup): CallPath {
   const kvCalls = new KvCalls(opened);
   const snapshotCalls = createSnapshotCalls(opened, settings.maxSnapshotAge, toKvLimits(settings));
   let pipelined: PipelinedShards | undefined;
-  const shards = () => (pipelined ??= setup.cluster() && { kvCalls, snapshotCalls, router: opened().router });
+  const shards = () =>
+    (pipelined ??= setup.cluster() && { kvCalls, snapshotCalls, router: opened().router });
   const handlers: ContractHandlers = {
     ...kvHandlers(opened, kvCalls, calls, settings),
     ...createPipelineService(shards, calls, requestTimeout, () => founding.refusal()),

@@ -67,7 +67,8 @@ export async function openLocalParts(given: Settings, deps: NodeDeps, opened: Op
   await assertProtected(settings, directory);
   const { extension } = deps;
   // In a compatibility mode, the other store's command line is the request for a cluster.
-  const founding = new Founding(isConfinedToLoopback(settings) || extension !== undefined, clock);
+  const isAutomatic = isConfinedToLoopback(settings) || extension !== undefined;
+  const founding = new Founding(isAutomatic, settings.shards, clock);
   const failure = new StoreFailure(logger);
   const access = await AccessControl.load(settings, { clock, logger, tls, directory, founding });
   const raftPort = await reservePort(raftListenAddress(settings));

@@ -298,7 +298,7 @@ describe("automatic splits", () => {
     return cluster.map.shards.length;
   };
   const leave = (cluster: SplittingCluster, node: number): void =>
-    cluster.apply({ type: "set-node-state", node, state: "leaving" });
+    cluster.apply({ type: "set-node-state", node, state: "draining" });
 
   test.each([
     [1, 3, 1],
@@ -307,10 +307,13 @@ describe("automatic splits", () => {
     [5, 3, 8],
     [9, 3, 16],
     [2, 1, 8],
-  ])("are not needed by %i founders with %i replicas, who begin with %i", (nodes, factor, count) => {
-    const cluster = new SplittingCluster(nodes, "auto", factor);
-    expect([cluster.map.shards.length, run(cluster, 4_000)]).toEqual([count, count]);
-  });
+  ])(
+    "are not needed by %i founders with %i replicas, who begin with %i",
+    (nodes, factor, count) => {
+      const cluster = new SplittingCluster(nodes, "auto", factor);
+      expect([cluster.map.shards.length, run(cluster, 4_000)]).toEqual([count, count]);
+    },
+  );
 
   test("are triggered once nodes have outnumbered the replication factor for an hour", () => {
     const cluster = new SplittingCluster(3, "auto");

@@ -1,3 +1,4 @@
+import { diagnose } from "@titan/client/doctor";
 import { expect, test, vi } from "vitest";
 import { GROWTH_LIMITS } from "../../src/cluster/balancer/growth-policy.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
@@ -65,7 +66,6 @@ test("a cluster adds shards on request when it can, and restarts with its origin
 test("a cluster with automatic sharding starts with one shard, and splits it for a node that stays", {
   timeout: 300_000,
 }, async () => {
-  using _limit = vi.spyOn(GROWTH_LIMITS, "memberMs", "get").mockReturnValue(1_000);
   await using cluster = await TestCluster.start({
     nodes: 2,
     shards: "auto",
@@ -76,6 +76,12 @@ test("a cluster with automatic sharding starts with one shard, and splits it for
   const status = async () => (await client.status()).cluster;
   expect(await status()).toMatchObject({ autoSplit: true, shards: { length: 1 } });
   await cluster.add();
+  await cluster.until("the doctor explains the idle node", async () => {
+    const { findings } = diagnose([{ kind: "status", status: await client.status() }]);
+    return findings.some(({ advice }) => advice?.includes("run `titan shards grow 8`"));
+  });
+  expect((await status())?.shards).toHaveLength(1);
+  using _limit = vi.spyOn(GROWTH_LIMITS, "memberMs", "get").mockReturnValue(1_000);
   await cluster.until("a split", async () => (await status())?.shards[1] !== undefined);
   expect((await status())?.shards[1]?.origin).toEqual({ parent: 0, reason: "nodes" });
   await client.alter.autoSplit(false);

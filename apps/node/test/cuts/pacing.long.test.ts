@@ -109,14 +109,31 @@ test("concurrent callers on all nodes share snapshots, and writes proceed betwee
   expect((await writing).length).toBeGreaterThan(200);
 });
 
-test("readers that hold snapshots for five seconds stay within the limit of 64 snapshots per client", async () => {
-  const cluster = await CutWorld.start();
+test("on one shard, a reader that follows each write waits for no pause", async () => {
+  const cluster = await CutWorld.start({ shards: 1 });
   const { clock } = cluster.world;
-  let cuts = 0;
-  for (const endMs = clock.monotonicMs() + 5_000; clock.monotonicMs() < endMs; cuts += 1) {
-    await cluster.run(1, put("a", `${cuts}`));
-    await cluster.claim(await cluster.take(), 0);
-  }
-  expect(cuts).toBeGreaterThan(50);
-  expect(cuts).toBeLessThan(64);
+  const timeOf = async (work: () => Promise<unknown>): Promise<number> => {
+    const startedMs = clock.monotonicMs();
+    for (let at = 0; at < 20; at += 1) await work();
+    return clock.monotonicMs() - startedMs;
+  };
+  const write = () => cluster.run(0, put("a", "1"));
+  const writesMs = await timeOf(write);
+  // A cut is a probe and a mark, and neither takes longer than a write.
+  expect(await timeOf(() => write().then(() => cluster.take()))).toBeLessThanOrEqual(3 * writesMs);
 });
+
+test.each([1, 2])(
+  "readers that hold snapshots of %i shards for five seconds stay within the limit of 64 per client",
+  async (shards) => {
+    const cluster = await CutWorld.start({ shards });
+    const { clock } = cluster.world;
+    let cuts = 0;
+    for (const endMs = clock.monotonicMs() + 5_000; clock.monotonicMs() < endMs; cuts += 1) {
+      await cluster.run(shards - 1, put("a", `${cuts}`));
+      await cluster.claim(await cluster.take(), 0);
+    }
+    expect(cuts).toBeGreaterThan(50);
+    expect(cuts).toBeLessThan(64);
+  },
+);

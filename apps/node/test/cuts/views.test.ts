@@ -171,12 +171,12 @@ test("a replica drops an unused snapshot after five seconds, and a used one when
   expect([0, 1].map((shard) => cluster.leader(shard).cuts.views)).toEqual([0, 0]);
 });
 
-test("a replica retains at most 128 snapshots, and their log entries do not break watches after a restart", async () => {
+test("a replica retains at most 512 snapshots, and their log entries do not break watches after a restart", async () => {
   const cluster = await CutWorld.start({ nodes: 1, shards: 1 });
   const { world } = cluster;
   const { revision } = await cluster.run(0, put("a", "1"));
-  await world.settled(Promise.all(Array.from({ length: 200 }, () => cluster.propose(0, MARK))));
-  expect(cluster.leader(0).cuts.views).toBe(128);
+  await world.settled(Promise.all(Array.from({ length: 600 }, () => cluster.propose(0, MARK))));
+  expect(cluster.leader(0).cuts.views).toBe(512);
   const view = await cluster.claim(await cluster.take(), 0);
   await world.settled(world.node(1).host.close());
   expect(() => entryOf(view, "a")).toThrow(expect.toSatisfy(isViewLost));

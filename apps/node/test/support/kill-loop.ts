@@ -34,7 +34,7 @@ export class KillLoop {
   #values = 0;
 
   constructor(directory: string, seed: number) {
-    this.#args = ["--data-dir", directory, "--log-level", "warn"];
+    this.#args = ["--data-dir", directory, "--shards", "4", "--log-level", "warn"];
     this.#random = new TestRandom(seed);
     for (const row of ROWS) this.#ledger.record(row, COLUMNS.map(() => ABSENT).join());
   }

@@ -24,6 +24,7 @@ export async function withTitan(
   await withDirectory(async (dataDir) => {
     const settings = {
       dataDir,
+      shards: 16,
       sync: "never" as const,
       shutdownTimeout: "5s",
       raftAddr: await freeAddress(),

@@ -19,6 +19,8 @@ import {
 const UNEVEN_SHARE = 0.5;
 /** The CPU use at which the balancer tries to spread leaders. */
 const SATURATED_PERCENT = 85;
+/** Automatic splits aim at this many. */
+const REPLICAS_PER_NODE = 4;
 
 export function checkBalancer(cluster: ClusterStatus): readonly Observation[] {
   return [...checkSplits(cluster), ...checkMoves(cluster), ...checkBlockedWork(cluster)];
@@ -34,12 +36,25 @@ function checkSplits(cluster: ClusterStatus): readonly Observation[] {
       "Start the shard's nodes, or free space on their disks. The split then ends by itself.";
     return [problem("balancer", meaning, advice, { cause })];
   }
-  if (growth === undefined) return [];
+  if (growth === undefined) return checkIdleNodes(cluster);
   const progress = `The cluster is growing from ${shards.length} to ${growth.target} shards (reason: ${growth.reason})`;
   if (balancer.plan?.kind !== "cannot-split") return [ok("balancer", `${progress}.`)];
   const advice = "The growth resumes by itself once that is resolved. `titan shards stop` ends it.";
   const meaning = `${progress}, but cannot go on: ${balancer.plan.reason}.`;
   return [warning("balancer", meaning, advice, { cause })];
+}
+
+/** Explains why nodes that were added to a cluster with few shards get no data yet. */
+function checkIdleNodes(cluster: ClusterStatus): readonly Observation[] {
+  const { shards, replicationFactor, autoSplit } = cluster;
+  const nodes = cluster.nodes.filter(({ state, reachable }) => state === "active" && reachable);
+  if (autoSplit !== true || shards.length * replicationFactor >= nodes.length) return [];
+  const needed = (REPLICAS_PER_NODE * nodes.length) / replicationFactor;
+  const meaning =
+    `There are too few shards to give each of ${nodes.length} nodes a replica. The cluster splits ` +
+    "them once these nodes have been members for an hour, so that a replacement causes no split.";
+  const advice = `To use all nodes now, run \`titan shards grow ${2 ** Math.ceil(Math.log2(needed))}\`.`;
+  return [ok("balancer", meaning, advice)];
 }
 
 function checkMoves(cluster: ClusterStatus): readonly Observation[] {

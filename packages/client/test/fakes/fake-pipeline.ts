@@ -31,8 +31,8 @@ export function pipelineOf(kv: KvServiceImplementation, self: () => PipelineNode
     const wakeUp = (): void => wake();
     for (const signal of [context.signal, stopping]) signal.addEventListener("abort", wakeUp);
     const serve = async (call: PipelineRequest["calls"][number]): Promise<void> => {
-      // Scans go to their streams, and snapshots to their unary calls, where the node's hooks apply.
-      if (call.call === undefined || self().answersTooLarge) {
+      // Scans go to their streams, where the node's hooks apply.
+      if (call.firstPage !== undefined || self().answersTooLarge) {
         answers.push(
           PipelineAnswer.fromPartial({ id: call.id, answer: { $case: "tooLarge", value: true } }),
         );

@@ -203,7 +203,10 @@ export const COMPACTION_OPTIONS = {
   keepBytes: { default: Infinity, check: atLeast(0, Infinity) },
   checkpointEntries: { default: Infinity, check: atLeast(1, Infinity) },
   checkpointBytes: { default: Infinity, check: atLeast(1, Infinity) },
-  raiseLimits: { default: () => ({}), check: (name, value) => requireType(name, value, "function") },
+  raiseLimits: {
+    default: () => ({}),
+    check: (name, value) => requireType(name, value, "function"),
+  },
 } satisfies OptionTable<CompactionOptions>;
 
 export type ResolvedHostOptions = Required<RaftHostOptions>;

@@ -16,9 +16,8 @@ const MOST_CALLERS = 32;
 const LOADS_PER_SECOND = 64;
 /** Lets the replicas of one store catch up before the next store is measured. */
 const REST_MS = 50;
-const [TAGGED, UNTAGGED] = ["Titan", "Titan, no tag"];
-/** No tag, on a cluster with `--shards auto`, as the production checklist recommends. */
-const AUTOMATIC = "Titan, auto";
+/** A new cluster has one shard. The other two layouts are those of a cluster that has grown. */
+const [DEFAULT, TAGGED, UNTAGGED] = ["Titan", "16 shards, one tag", "16 shards, no tag"];
 const PEERS = [
   { name: "MongoDB", program: "mongod", start: startMongoShop },
   { name: "PostgreSQL", program: "postgres", start: startPostgresShop },
@@ -73,12 +72,12 @@ async function compare(stage: Stage, works: readonly (typeof WORKS)[number][]): 
   const { checkout, ms } = stage.settings;
   const peers = await startPeers(stage);
   const titan = await Titan.start(stage);
-  const automatic = await Titan.start(stage, ["--shards", "auto"]);
-  await Promise.all([titan.leaders(), automatic.leaders()]);
+  const grown = await Titan.start(stage, ["--shards", "16"]);
+  await Promise.all([titan.leaders(), grown.leaders()]);
   const shops = [
-    new Shop(TAGGED, await openTitanShop(checkout, await titan.connect(), "{shop}")),
-    new Shop(UNTAGGED, await openTitanShop(checkout, await titan.connect(), "")),
-    new Shop(AUTOMATIC, await openTitanShop(checkout, await automatic.connect(), "")),
+    new Shop(DEFAULT, await openTitanShop(checkout, await titan.connect(), "")),
+    new Shop(TAGGED, await openTitanShop(checkout, await grown.connect(), "{shop}")),
+    new Shop(UNTAGGED, await openTitanShop(checkout, await grown.connect(), "")),
     ...peers.shops,
   ];
   for (const one of shops) await one.fill();
@@ -101,15 +100,14 @@ async function compare(stage: Stage, works: readonly (typeof WORKS)[number][]): 
   await stage.interleave(cells);
   for (const one of shops) await one.checkTotals();
   const others = PEERS.map(({ name }) => name);
-  const stores = [TAGGED, UNTAGGED, AUTOMATIC, ...others];
+  const stores = [DEFAULT, TAGGED, UNTAGGED, ...others];
   const rows = loads.map(({ title, callers, labelOf }) => [
     title,
     callers,
     ...stores.map((store) => fixed(stage.median(labelOf(store)))),
-    ...others.map((peer) => stage.ratio(labelOf(TAGGED), labelOf(peer))),
-    stage.ratio(labelOf(AUTOMATIC), labelOf("MongoDB")),
+    ...others.map((peer) => stage.ratio(labelOf(DEFAULT), labelOf(peer))),
   ]);
-  const ratios = [...others.map((peer) => `Titan ÷ ${peer}`), `${AUTOMATIC} ÷ MongoDB`];
+  const ratios = others.map((peer) => `Titan ÷ ${peer}`);
   const head = ["Workload", "Callers", ...stores, ...ratios];
   return `${table(head, rows)}\n\nPeers: ${peers.versions.join(", ") || "none"}.`;
 }

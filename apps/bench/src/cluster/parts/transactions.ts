@@ -14,16 +14,16 @@ interface Subject {
   readonly name: string;
   readonly store: Store;
   readonly transfer: Transfer;
-  readonly prefix?: string;
 }
 
 export const transactions: Part = async (stage) => {
   const titan = await Titan.start(stage);
-  await titan.leaders();
-  const db = await titan.connect();
+  const grown = await Titan.start(stage, ["--shards", "16"]);
+  await Promise.all([titan.leaders(), grown.leaders()]);
+  const [db, spread] = [await titan.connect(), await grown.connect()];
   const subjects: Subject[] = [
     { name: "Titan", store: db, transfer: transferIn(db) },
-    { name: "Titan, one shard", store: db, transfer: transferIn(db), prefix: "{a}" },
+    { name: "Titan, 16 shards", store: spread, transfer: transferIn(spread) },
   ];
   const etcd = await Etcd.start(stage);
   if (etcd !== undefined) {
@@ -33,8 +33,8 @@ export const transactions: Part = async (stage) => {
   const cells: Cell[] = [];
   const checks: (() => Promise<void>)[] = [];
   for (const contention of CONTENTIONS) {
-    for (const { name, store, transfer, prefix } of subjects) {
-      const bank = new Bank(contention, prefix);
+    for (const { name, store, transfer } of subjects) {
+      const bank = new Bank(contention);
       const keys = bank.keys.map((key) => Buffer.from(key));
       const call = () => bank.run(transfer);
       const check = async (at: number) => bank.check(at, await store.get(pick(keys, at)));

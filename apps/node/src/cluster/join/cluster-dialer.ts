@@ -211,11 +211,15 @@ export function openNodeChannel(
 
 const STATE_UNSPECIFIED: NodeState = 0;
 
-/** Identifies a list of peers, in whatever order they are given. */
-export function digestOfPeers(peers: readonly StaticPeer[]): string {
+/**
+ * Identifies a list of peers, in whatever order they are given. `auto` changes the digest, so that a
+ * founder of release 0.8.0, whose default is 16 shards, creates no cluster with this node.
+ */
+export function digestOfPeers(peers: readonly StaticPeer[], shards: Founding["shards"]): string {
   if (peers.length === 0) return "";
   const lines = peers.map(({ id, grpcAddr, raftAddr }) => `${id} ${grpcAddr} ${raftAddr}\n`);
-  return createHash("sha256").update(lines.sort().join("")).digest("hex");
+  const text = lines.sort().join("") + (shards === "auto" ? shards : "");
+  return createHash("sha256").update(text).digest("hex");
 }
 
 /** @param clusterId the cluster that this node belongs to; "" for none */
@@ -244,7 +248,7 @@ export function toClusterNode({ id, grpcAddr, raftAddr, zone, weight }: Self) {
 export function answerHello(
   { nodeId, joinToken }: HelloRequest,
   self: Self,
-  founding: Pick<Founding, "founders" | "isOffering" | "isRequested">,
+  founding: Pick<Founding, "founders" | "isOffering" | "isRequested" | "shards">,
   map: ClusterMap | undefined,
   isForked = false,
 ): HelloResponse {
@@ -256,11 +260,12 @@ export function answerHello(
   return {
     nodeId: self.id,
     joinToken: map === undefined && founders.length > 0 ? self.joinToken : "",
-    peersDigest: digestOfPeers(founders),
+    peersDigest: digestOfPeers(founders, founding.shards),
     clusterId: map?.clusterId ?? "",
     map: map !== undefined && isKnown === true && !isForked ? encodeMap(map) : new Uint8Array(0),
     self: toClusterNode(self),
     featureLevel: FEATURE_LEVEL,
+    ...(founders.length > 0 && { shards: String(founding.shards) }),
     ...(founding.isRequested && { hasInit: true }),
   };
 }

@@ -14,7 +14,7 @@ function nodeAt(host: string): Self {
 }
 
 const SHAPE = { shards: 1, replicationFactor: 3, virtualNodes: 4 };
-const MEMBER = { founders: [], isOffering: false, isRequested: false };
+const MEMBER = { founders: [], isOffering: false, isRequested: false, shards: 1 };
 const MAP = genesisMap("c", SHAPE, ["old1", "old2", "old3"].map(nodeAt));
 
 /** Starts n1 on the first host of `listed`. The host `alias2` is another name for `old2`. */

@@ -22,12 +22,13 @@ interface Search {
   readonly isAutomatic?: boolean;
   /** What nodes answer besides being ready; `null` if they are down. */
   readonly answers?: Record<string, Partial<HelloResponse> | null>;
-  readonly shape?: object;
+  readonly shards?: number | "auto";
 }
 
 /** Resolves with no map if the node is still waiting after a few rounds. */
 async function search({ self = "a", peers = ["a", "b", "c"], join = [], ...rest }: Search) {
   const listed = peers.map(nodeOf);
+  const { shards = SHAPE.shards } = rest;
   const stop = new AbortController();
   let rounds = 0;
   const clock = {
@@ -42,13 +43,17 @@ async function search({ self = "a", peers = ["a", "b", "c"], join = [], ...rest 
     const [nodeId = ""] = address.split(":");
     const answer = rest.answers?.[nodeId];
     if (answer === null) throw new DialFailure("it does not respond", false);
-    const ready = { joinToken: nodeId, peersDigest: digestOfPeers(listed) };
+    const ready = {
+      joinToken: nodeId,
+      peersDigest: digestOfPeers(listed, shards),
+      shards: String(shards),
+    };
     return HelloResponse.fromPartial({ nodeId, featureLevel: FEATURE_LEVEL, ...ready, ...answer });
   };
-  const founding = new Founding(rest.isAutomatic ?? false, clock as never);
+  const founding = new Founding(rest.isAutomatic ?? false, shards, clock as never);
   const deps = {
     self: nodeOf(self),
-    shape: { ...SHAPE, ...rest.shape },
+    shape: { ...SHAPE, shards },
     dialer: { hello, reaches: async () => true, join: () => hello("down:1") },
     random: { nextInt: () => 0 },
     logger: silentLogger,
@@ -108,8 +113,27 @@ test("a request creates no cluster if a node of --join has one, but does if that
   expect((await search({ join: ["down:1"], answers })).map?.nodes).toHaveLength(3);
 });
 
+const EARLIER = { peersDigest: digestOfPeers(["a", "b", "c"].map(nodeOf), 16), shards: undefined };
+
+test.each([
+  [16, { shards: "4" }, "it has --shards 4, and this node --shards 16"],
+  ["auto", { ...EARLIER, shards: "16" }, "it has --shards 16, and this node --shards auto"],
+  ["auto", EARLIER, "it runs an earlier release, whose default is --shards 16"],
+] as const)("with --shards %s, no cluster is created with %j", async (shards, b, problem) => {
+  const { map, founding } = await search({ isAutomatic: true, shards, answers: { b } });
+  expect(map).toBeUndefined();
+  expect(founding.missing).toMatchObject([{ problem: expect.stringContaining(problem) }]);
+});
+
+test("a member of an earlier release takes part with a number of shards, but not with auto", async () => {
+  const { map } = await search({ isAutomatic: true, answers: { b: EARLIER } });
+  expect(map?.shards).toHaveLength(16);
+  // As the first member, it would create the cluster with all that have its digest.
+  expect(digestOfPeers(["a", "b", "c"].map(nodeOf), "auto")).not.toBe(EARLIER.peersDigest);
+});
+
 test("--shards auto begins with one shard", async () => {
-  const { map } = await search({ isAutomatic: true, shape: { shards: "auto" } });
+  const { map } = await search({ isAutomatic: true, shards: "auto" });
   expect([map?.shards.length, map?.isAutoSplit]).toEqual([1, true]);
 });
 

@@ -4,8 +4,8 @@
  * For example, `n1`, `n2` and `n3` start with the same `--peers`:
  * 1. Each generates a random join token, and calls Hello on the others, again and again.
  * 2. `titan init` calls one of them, which says so in its responses to Hello.
- * 3. Once all respond with the same list, `n1`, which has the lowest ID, creates a map with all
- *    tokens. Since no other node does, any number of requests give one cluster.
+ * 3. Once all respond with the same list and `--shards`, `n1`, which has the lowest ID, creates a map
+ *    with all tokens. Since no other node does, any number of requests give one cluster.
  * 4. `n2` and `n3` receive that map in the response to their next Hello.
  *
  * A node whose directory was erased has a new token, so it is not mistaken for the old member.
@@ -48,7 +48,7 @@ export async function firstMap(
   const others = peers.filter(({ id }) => id !== self.id);
   const isFounder = others.length < peers.length || peers.length + join.length === 0;
   const isFirst = isFounder && others.every(({ id }) => self.id < id);
-  const digest = digestOfPeers(peers);
+  const digest = digestOfPeers(peers, founding.shards);
   if (isFounder) founding.founders = peers.length > 0 ? peers : [self];
   // A node with seeds must ask them before it offers itself as a founder.
   founding.isOffering = isFounder && join.length === 0;
@@ -72,7 +72,7 @@ export async function firstMap(
       return joinCluster(addresses, deps, { replace: true });
     }
     founding.isOffering = isFounder;
-    const missing = greetings.filter(({ answer }) => answer?.peersDigest !== digest).map(toMissing);
+    const missing = greetings.flatMap((greeting) => toMissing(greeting, digest, founding.shards));
     if (hasLeft && isFirst) {
       missing.push({ nodeId: self.id, address: self.grpcAddr, problem: HAS_LEFT });
     }
@@ -129,12 +129,32 @@ async function greetSeed(
   }
 }
 
-function toMissing({ peer, answer, problem }: Greeting): MissingNode {
-  const mismatch =
-    answer?.peersDigest === ""
-      ? "it is starting, or was started without this --peers list"
-      : "it was started with a different --peers list";
-  return { nodeId: peer.id, address: peer.grpcAddr, problem: answer ? mismatch : problem };
+function toMissing(
+  { peer, answer, problem }: Greeting,
+  digest: string,
+  shards: Settings["shards"],
+): MissingNode[] {
+  const why = answer === undefined ? problem : disagreementOf(answer, digest, shards);
+  return why === undefined ? [] : [{ nodeId: peer.id, address: peer.grpcAddr, problem: why }];
+}
+
+function disagreementOf(
+  answer: HelloResponse,
+  digest: string,
+  shards: Settings["shards"],
+): string | undefined {
+  if (answer.peersDigest === "") return "it is starting, or was started without this --peers list";
+  if (answer.shards !== undefined && answer.shards !== String(shards)) {
+    return `it has --shards ${answer.shards}, and this node --shards ${shards}: give all the same`;
+  }
+  if (answer.peersDigest === digest) return undefined;
+  if (answer.shards === undefined && shards === "auto") {
+    return (
+      "it runs an earlier release, whose default is --shards 16, and this node has --shards auto: " +
+      "start all with this release, or all with the same number of --shards"
+    );
+  }
+  return "it was started with a different --peers list";
 }
 
 function notRecognized({ nodeId, clusterId, self: member }: HelloResponse, self: Self): NodeError {

@@ -20,6 +20,8 @@ export const IS_EMPTY = "this node is empty: run titan init for a new cluster, o
 export class Founding {
   /** Whether the node creates a cluster without `titan init`. */
   readonly isAutomatic: boolean;
+  /** All founders need the same value, since shards are never merged. */
+  readonly shards: number | "auto";
   /**
    * The initial members of the cluster that this node would create, including itself. Empty if it
    * only joins one, or has found one.
@@ -33,7 +35,8 @@ export class Founding {
   readonly #ended = sharedController();
   #requests = 0;
 
-  constructor(isAutomatic: boolean, clock: Clock) {
+  constructor(isAutomatic: boolean, shards: number | "auto", clock: Clock) {
+    this.shards = shards;
     this.isAutomatic = isAutomatic;
     this.#clock = clock;
   }

@@ -36,6 +36,14 @@ test("automatically chosen ports may change until their nodes are members, and e
   expect((await devDirectory("127.0.0.1:7420").plan(1)).abandonNewPorts()).toBe(false);
 });
 
+test("a new cluster gets four shards, and its members and later nodes no --shards", async () => {
+  const { plan, admit } = devDirectory("127.0.0.1:7420");
+  expect((await plan(2)).nodes.map(({ settings }) => settings.shards)).toEqual([4, 4]);
+  admit("n1");
+  admit("n2");
+  expect((await plan(3)).nodes.flatMap(({ args }) => args)).not.toContain("--shards");
+});
+
 test("a cluster's only initial member gets --join once another node has joined", async () => {
   const { plan, admit } = devDirectory("127.0.0.1:7420");
   await plan(1);

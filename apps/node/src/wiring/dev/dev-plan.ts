@@ -111,6 +111,8 @@ export interface DevNode extends StaticPeer {
 }
 
 const DEFAULT_NODES = 3;
+/** With several shards, a program cannot rely on what holds only until a cluster's first split. */
+const DEFAULT_SHARDS = "4";
 const FILE = "dev.json";
 /** A port for clients and one for nodes. */
 const PORTS_PER_NODE = 2;
@@ -151,6 +153,8 @@ export async function planDevCluster(
   const nodes = nodesOf(record, options).map((node, at) => {
     const args = [...node.args];
     const { settings, sources } = loadNodeConfig(args, environment);
+    const isFounding = at < record.founders && !isMember(options.dataDir, node.id);
+    if (isFounding && !sources.has("shards")) args.push("--shards", DEFAULT_SHARDS);
     if (!sources.has("logFormat")) args.push("--log-format", "pretty");
     for (const name of LISTENERS) {
       const first = options[name] ?? settings[name];

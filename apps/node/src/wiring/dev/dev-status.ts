@@ -34,7 +34,7 @@ function whyUnknown(error: unknown): string {
     : "no node is responding";
 }
 
-/** `3/3 nodes up | 16/16 shards with a leader | n1 6, n2 5, n3 5 | 12 keys`. */
+/** `3/3 nodes up | 4/4 shards with a leader | n1 2, n2 1, n3 1 | 12 keys`. */
 function statusLine({ cluster }: GetStatusResponse): string {
   if (cluster === undefined) return "the cluster is being created";
   const { nodes, shards, balancer, balancerPaused, divergent } = cluster;

@@ -43,6 +43,7 @@ export class TestNodes {
       grpcAddr: listed?.grpcAddr ?? (await freeAddress()),
       raftAddr: listed?.raftAddr ?? (await freeAddress()),
       dataDir: this.dataDir(options.nodeId ?? "alone"),
+      shards: 16,
       sync: "never",
       shutdownTimeout: "2s",
       ...options,

@@ -14,12 +14,12 @@ export const SERVICES = {
   feed: codec.FeedServiceDefinition,
   quorumFeed: codec.QuorumFeedServiceDefinition,
   monitoring: codec.MonitoringServiceDefinition,
+  snapshot: codec.SnapshotServiceDefinition,
   pipeline: codec.PipelineServiceDefinition,
   quorum: codec.QuorumServiceDefinition,
   quota: codec.QuotaServiceDefinition,
   rescue: codec.RescueServiceDefinition,
   restore: codec.RestoreServiceDefinition,
-  snapshot: codec.SnapshotServiceDefinition,
   standby: codec.StandbyServiceDefinition,
   watch: codec.WatchServiceDefinition,
 } as const;
@@ -80,6 +80,11 @@ export type Methods = {
   readonly readQuorumChanges: codec.QuorumFeedServiceDefinition["methods"]["readQuorumChanges"];
   readonly getLogLevels: codec.MonitoringServiceDefinition["methods"]["getLogLevels"];
   readonly setLogLevel: codec.MonitoringServiceDefinition["methods"]["setLogLevel"];
+  readonly openSnapshot: codec.SnapshotServiceDefinition["methods"]["openSnapshot"];
+  readonly renewSnapshot: codec.SnapshotServiceDefinition["methods"]["renewSnapshot"];
+  readonly releaseSnapshot: codec.SnapshotServiceDefinition["methods"]["releaseSnapshot"];
+  readonly readSnapshot: codec.SnapshotServiceDefinition["methods"]["readSnapshot"];
+  readonly scanSnapshot: codec.SnapshotServiceDefinition["methods"]["scanSnapshot"];
   readonly pipeline: codec.PipelineServiceDefinition["methods"]["pipeline"];
   readonly createQuorumKeyspace: codec.QuorumServiceDefinition["methods"]["createQuorumKeyspace"];
   readonly setQuota: codec.QuotaServiceDefinition["methods"]["setQuota"];
@@ -87,11 +92,6 @@ export type Methods = {
   readonly reconcilePins: codec.RescueServiceDefinition["methods"]["reconcilePins"];
   readonly writeStep: codec.RestoreServiceDefinition["methods"]["writeStep"];
   readonly fenceSteps: codec.RestoreServiceDefinition["methods"]["fenceSteps"];
-  readonly openSnapshot: codec.SnapshotServiceDefinition["methods"]["openSnapshot"];
-  readonly renewSnapshot: codec.SnapshotServiceDefinition["methods"]["renewSnapshot"];
-  readonly releaseSnapshot: codec.SnapshotServiceDefinition["methods"]["releaseSnapshot"];
-  readonly readSnapshot: codec.SnapshotServiceDefinition["methods"]["readSnapshot"];
-  readonly scanSnapshot: codec.SnapshotServiceDefinition["methods"]["scanSnapshot"];
   readonly getStandby: codec.StandbyServiceDefinition["methods"]["getStandby"];
   readonly claimStandby: codec.StandbyServiceDefinition["methods"]["claimStandby"];
   readonly updateStandby: codec.StandbyServiceDefinition["methods"]["updateStandby"];
@@ -113,12 +113,12 @@ export const METHODS: Methods = {
   ...codec.FeedServiceDefinition.methods,
   ...codec.QuorumFeedServiceDefinition.methods,
   ...codec.MonitoringServiceDefinition.methods,
+  ...codec.SnapshotServiceDefinition.methods,
   ...codec.PipelineServiceDefinition.methods,
   ...codec.QuorumServiceDefinition.methods,
   ...codec.QuotaServiceDefinition.methods,
   ...codec.RescueServiceDefinition.methods,
   ...codec.RestoreServiceDefinition.methods,
-  ...codec.SnapshotServiceDefinition.methods,
   ...codec.StandbyServiceDefinition.methods,
   ...codec.WatchServiceDefinition.methods,
 };
@@ -675,6 +675,56 @@ export const CALLS = {
     keyOf: undefined,
     rangeOf: undefined,
   },
+  openSnapshot: {
+    service: "snapshot",
+    kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: true,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  renewSnapshot: {
+    service: "snapshot",
+    kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: false,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  releaseSnapshot: {
+    service: "snapshot",
+    kind: "repeatable",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: true,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  readSnapshot: {
+    service: "snapshot",
+    kind: "read",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: true,
+    keyOf: undefined,
+    rangeOf: undefined,
+  },
+  scanSnapshot: {
+    service: "snapshot",
+    kind: "read",
+    isUnary: true,
+    isOnKeys: false,
+    hasWriteId: false,
+    isPipelined: true,
+    keyOf: undefined,
+    rangeOf: (request: codec.ScanSnapshotRequest) => request.range,
+  },
   pipeline: {
     service: "pipeline",
     kind: "write",
@@ -744,56 +794,6 @@ export const CALLS = {
     isPipelined: false,
     keyOf: undefined,
     rangeOf: undefined,
-  },
-  openSnapshot: {
-    service: "snapshot",
-    kind: "repeatable",
-    isUnary: true,
-    isOnKeys: false,
-    hasWriteId: false,
-    isPipelined: false,
-    keyOf: undefined,
-    rangeOf: undefined,
-  },
-  renewSnapshot: {
-    service: "snapshot",
-    kind: "repeatable",
-    isUnary: true,
-    isOnKeys: false,
-    hasWriteId: false,
-    isPipelined: false,
-    keyOf: undefined,
-    rangeOf: undefined,
-  },
-  releaseSnapshot: {
-    service: "snapshot",
-    kind: "repeatable",
-    isUnary: true,
-    isOnKeys: false,
-    hasWriteId: false,
-    isPipelined: false,
-    keyOf: undefined,
-    rangeOf: undefined,
-  },
-  readSnapshot: {
-    service: "snapshot",
-    kind: "read",
-    isUnary: true,
-    isOnKeys: false,
-    hasWriteId: false,
-    isPipelined: false,
-    keyOf: undefined,
-    rangeOf: undefined,
-  },
-  scanSnapshot: {
-    service: "snapshot",
-    kind: "read",
-    isUnary: true,
-    isOnKeys: false,
-    hasWriteId: false,
-    isPipelined: false,
-    keyOf: undefined,
-    rangeOf: (request: codec.ScanSnapshotRequest) => request.range,
   },
   getStandby: {
     service: "standby",

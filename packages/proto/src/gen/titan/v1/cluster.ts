@@ -819,7 +819,11 @@ export interface HelloResponse {
     | number
     | undefined;
   /** Set while an InitCluster call to the responding node asks for a new cluster. */
-  hasInit?: boolean | undefined;
+  hasInit?:
+    | boolean
+    | undefined;
+  /** Its `--shards`, a number or "auto". Release 0.8.0 does not say. */
+  shards?: string | undefined;
 }
 
 /** Asks for a new cluster. */

@@ -10,12 +10,12 @@ import type * as kv from "./kv.js";
 import type * as backup from "./backup.js";
 import type * as feed from "./feed.js";
 import type * as monitoring from "./monitoring.js";
+import type * as snapshot from "./snapshot.js";
 import type * as pipeline from "./pipeline.js";
 import type * as quorum from "./quorum.js";
 import type * as quota from "./quota.js";
 import type * as rescue from "./rescue.js";
 import type * as restore from "./restore.js";
-import type * as snapshot from "./snapshot.js";
 import type * as standby from "./standby.js";
 import type * as watch from "./watch.js";
 
@@ -3718,6 +3718,7 @@ function writeHelloResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.Hell
   if ($m.self != null) { $w.open(50); writeClusterNode($w, $m.self); $w.close(); }
   if ($m.featureLevel != null) { $w.uint32(56, $m.featureLevel); }
   if ($m.hasInit != null) { $w.bool(64, $m.hasInit); }
+  if ($m.shards != null) { $w.string(74, $m.shards); }
 }
 
 function readHelloResponse($r: WireReader, $end: number): cluster.HelloResponse {
@@ -3729,6 +3730,7 @@ function readHelloResponse($r: WireReader, $end: number): cluster.HelloResponse 
   let self: cluster.HelloResponse["self"] = undefined;
   let featureLevel: cluster.HelloResponse["featureLevel"] = undefined;
   let hasInit: cluster.HelloResponse["hasInit"] = undefined;
+  let shards: cluster.HelloResponse["shards"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -3756,12 +3758,15 @@ function readHelloResponse($r: WireReader, $end: number): cluster.HelloResponse 
       case 64:
         hasInit = $r.bool();
         break;
+      case 74:
+        shards = $r.stringVerify();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { nodeId, joinToken, peersDigest, clusterId, map, self, featureLevel, hasInit };
+  return { nodeId, joinToken, peersDigest, clusterId, map, self, featureLevel, hasInit, shards };
 }
 
 function completeHelloResponse($m: cluster.DeepPartial<cluster.HelloResponse>): cluster.HelloResponse {
@@ -3774,6 +3779,7 @@ function completeHelloResponse($m: cluster.DeepPartial<cluster.HelloResponse>): 
     self: $m.self == null ? undefined : completeClusterNode($m.self),
     featureLevel: $m.featureLevel ?? undefined,
     hasInit: $m.hasInit ?? undefined,
+    shards: $m.shards ?? undefined,
   };
 }
 
@@ -9696,6 +9702,534 @@ export const ComponentLogLevel = /* @__PURE__ */ messageType<monitoring.Componen
   readComponentLogLevel,
 );
 
+function writeOpenSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snapshot.OpenSnapshotRequest>): void {
+  if ($m.forBackup != null && !($m.forBackup === false)) $w.bool(8, $m.forBackup);
+  if ($m.keyspace != null) { $w.string(18, $m.keyspace); }
+  if ($m.onlyPrefix != null) { $w.bytes(26, $m.onlyPrefix); }
+}
+
+function readOpenSnapshotRequest($r: WireReader, $end: number): snapshot.OpenSnapshotRequest {
+  let forBackup: snapshot.OpenSnapshotRequest["forBackup"] = false;
+  let keyspace: snapshot.OpenSnapshotRequest["keyspace"] = undefined;
+  let onlyPrefix: snapshot.OpenSnapshotRequest["onlyPrefix"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        forBackup = $r.bool();
+        break;
+      case 18:
+        keyspace = $r.stringVerify();
+        break;
+      case 26:
+        onlyPrefix = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { forBackup, keyspace, onlyPrefix };
+}
+
+function completeOpenSnapshotRequest($m: snapshot.DeepPartial<snapshot.OpenSnapshotRequest>): snapshot.OpenSnapshotRequest {
+  return {
+    forBackup: $m.forBackup ?? false,
+    keyspace: $m.keyspace ?? undefined,
+    onlyPrefix: $m.onlyPrefix ?? undefined,
+  };
+}
+
+export type OpenSnapshotRequest = snapshot.OpenSnapshotRequest;
+export const OpenSnapshotRequest = /* @__PURE__ */ messageType<snapshot.OpenSnapshotRequest, snapshot.DeepPartial<snapshot.OpenSnapshotRequest>>(
+  completeOpenSnapshotRequest,
+  writeOpenSnapshotRequest,
+  readOpenSnapshotRequest,
+);
+
+function writeOpenSnapshotResponse($w: WireWriter, $m: snapshot.DeepPartial<snapshot.OpenSnapshotResponse>): void {
+  if ($m.snapshotId != null && !($m.snapshotId.length === 0)) $w.bytes(10, $m.snapshotId);
+  if ($m.leaseMs != null && !($m.leaseMs === 0)) $w.uint64(16, $m.leaseMs);
+  if ($m.maxAgeMs != null && !($m.maxAgeMs === 0)) $w.uint64(24, $m.maxAgeMs);
+  if ($m.takenAtMs != null && !($m.takenAtMs === 0)) $w.uint64(32, $m.takenAtMs);
+  if ($m.revisions != null) {
+    checkCount($m.revisions, "revisions");
+    for (const $element of $m.revisions) { $w.open(42); writeShardRevision($w, $element); $w.close(); }
+  }
+}
+
+function readOpenSnapshotResponse($r: WireReader, $end: number): snapshot.OpenSnapshotResponse {
+  let snapshotId: snapshot.OpenSnapshotResponse["snapshotId"] = EMPTY_BYTES;
+  let leaseMs: snapshot.OpenSnapshotResponse["leaseMs"] = 0;
+  let maxAgeMs: snapshot.OpenSnapshotResponse["maxAgeMs"] = 0;
+  let takenAtMs: snapshot.OpenSnapshotResponse["takenAtMs"] = 0;
+  let revisions: snapshot.OpenSnapshotResponse["revisions"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        snapshotId = $r.bytes();
+        break;
+      case 16:
+        leaseMs = $r.safeUint64();
+        break;
+      case 24:
+        maxAgeMs = $r.safeUint64();
+        break;
+      case 32:
+        takenAtMs = $r.safeUint64();
+        break;
+      case 42:
+        append(revisions, readShardRevision($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { snapshotId, leaseMs, maxAgeMs, takenAtMs, revisions };
+}
+
+function completeOpenSnapshotResponse($m: snapshot.DeepPartial<snapshot.OpenSnapshotResponse>): snapshot.OpenSnapshotResponse {
+  return {
+    snapshotId: $m.snapshotId ?? EMPTY_BYTES,
+    leaseMs: $m.leaseMs ?? 0,
+    maxAgeMs: $m.maxAgeMs ?? 0,
+    takenAtMs: $m.takenAtMs ?? 0,
+    revisions: $m.revisions?.map(completeShardRevision) ?? [],
+  };
+}
+
+export type OpenSnapshotResponse = snapshot.OpenSnapshotResponse;
+export const OpenSnapshotResponse = /* @__PURE__ */ messageType<snapshot.OpenSnapshotResponse, snapshot.DeepPartial<snapshot.OpenSnapshotResponse>>(
+  completeOpenSnapshotResponse,
+  writeOpenSnapshotResponse,
+  readOpenSnapshotResponse,
+);
+
+function writeRenewSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snapshot.RenewSnapshotRequest>): void {
+  if ($m.snapshotId != null && !($m.snapshotId.length === 0)) $w.bytes(10, $m.snapshotId);
+}
+
+function readRenewSnapshotRequest($r: WireReader, $end: number): snapshot.RenewSnapshotRequest {
+  let snapshotId: snapshot.RenewSnapshotRequest["snapshotId"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        snapshotId = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { snapshotId };
+}
+
+function completeRenewSnapshotRequest($m: snapshot.DeepPartial<snapshot.RenewSnapshotRequest>): snapshot.RenewSnapshotRequest {
+  return {
+    snapshotId: $m.snapshotId ?? EMPTY_BYTES,
+  };
+}
+
+export type RenewSnapshotRequest = snapshot.RenewSnapshotRequest;
+export const RenewSnapshotRequest = /* @__PURE__ */ messageType<snapshot.RenewSnapshotRequest, snapshot.DeepPartial<snapshot.RenewSnapshotRequest>>(
+  completeRenewSnapshotRequest,
+  writeRenewSnapshotRequest,
+  readRenewSnapshotRequest,
+);
+
+function writeRenewSnapshotResponse(_$w: WireWriter, _$m: snapshot.DeepPartial<snapshot.RenewSnapshotResponse>): void {
+}
+
+function readRenewSnapshotResponse($r: WireReader, $end: number): snapshot.RenewSnapshotResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeRenewSnapshotResponse(_$m: snapshot.DeepPartial<snapshot.RenewSnapshotResponse>): snapshot.RenewSnapshotResponse {
+  return {
+  };
+}
+
+export type RenewSnapshotResponse = snapshot.RenewSnapshotResponse;
+export const RenewSnapshotResponse = /* @__PURE__ */ messageType<snapshot.RenewSnapshotResponse, snapshot.DeepPartial<snapshot.RenewSnapshotResponse>>(
+  completeRenewSnapshotResponse,
+  writeRenewSnapshotResponse,
+  readRenewSnapshotResponse,
+);
+
+function writeReleaseSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snapshot.ReleaseSnapshotRequest>): void {
+  if ($m.snapshotId != null && !($m.snapshotId.length === 0)) $w.bytes(10, $m.snapshotId);
+}
+
+function readReleaseSnapshotRequest($r: WireReader, $end: number): snapshot.ReleaseSnapshotRequest {
+  let snapshotId: snapshot.ReleaseSnapshotRequest["snapshotId"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        snapshotId = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { snapshotId };
+}
+
+function completeReleaseSnapshotRequest($m: snapshot.DeepPartial<snapshot.ReleaseSnapshotRequest>): snapshot.ReleaseSnapshotRequest {
+  return {
+    snapshotId: $m.snapshotId ?? EMPTY_BYTES,
+  };
+}
+
+export type ReleaseSnapshotRequest = snapshot.ReleaseSnapshotRequest;
+export const ReleaseSnapshotRequest = /* @__PURE__ */ messageType<snapshot.ReleaseSnapshotRequest, snapshot.DeepPartial<snapshot.ReleaseSnapshotRequest>>(
+  completeReleaseSnapshotRequest,
+  writeReleaseSnapshotRequest,
+  readReleaseSnapshotRequest,
+);
+
+function writeReleaseSnapshotResponse(_$w: WireWriter, _$m: snapshot.DeepPartial<snapshot.ReleaseSnapshotResponse>): void {
+}
+
+function readReleaseSnapshotResponse($r: WireReader, $end: number): snapshot.ReleaseSnapshotResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeReleaseSnapshotResponse(_$m: snapshot.DeepPartial<snapshot.ReleaseSnapshotResponse>): snapshot.ReleaseSnapshotResponse {
+  return {
+  };
+}
+
+export type ReleaseSnapshotResponse = snapshot.ReleaseSnapshotResponse;
+export const ReleaseSnapshotResponse = /* @__PURE__ */ messageType<snapshot.ReleaseSnapshotResponse, snapshot.DeepPartial<snapshot.ReleaseSnapshotResponse>>(
+  completeReleaseSnapshotResponse,
+  writeReleaseSnapshotResponse,
+  readReleaseSnapshotResponse,
+);
+
+function writeReadSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snapshot.ReadSnapshotRequest>): void {
+  if ($m.snapshotId != null && !($m.snapshotId.length === 0)) $w.bytes(10, $m.snapshotId);
+  if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
+  if ($m.keys != null) {
+    checkCount($m.keys, "keys");
+    for (const $element of $m.keys) { $w.bytes(26, $element); }
+  }
+  if ($m.keysOnly != null && !($m.keysOnly === false)) $w.bool(32, $m.keysOnly);
+  if ($m.pages != null) { $w.uint32(40, $m.pages); }
+}
+
+function readReadSnapshotRequest($r: WireReader, $end: number): snapshot.ReadSnapshotRequest {
+  let snapshotId: snapshot.ReadSnapshotRequest["snapshotId"] = EMPTY_BYTES;
+  let keyspace: snapshot.ReadSnapshotRequest["keyspace"] = "";
+  let keys: snapshot.ReadSnapshotRequest["keys"] = [];
+  let keysOnly: snapshot.ReadSnapshotRequest["keysOnly"] = false;
+  let pages: snapshot.ReadSnapshotRequest["pages"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        snapshotId = $r.bytes();
+        break;
+      case 18:
+        keyspace = $r.stringVerify();
+        break;
+      case 26:
+        append(keys, $r.bytes());
+        break;
+      case 32:
+        keysOnly = $r.bool();
+        break;
+      case 40:
+        pages = $r.uint32();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { snapshotId, keyspace, keys, keysOnly, pages };
+}
+
+function completeReadSnapshotRequest($m: snapshot.DeepPartial<snapshot.ReadSnapshotRequest>): snapshot.ReadSnapshotRequest {
+  return {
+    snapshotId: $m.snapshotId ?? EMPTY_BYTES,
+    keyspace: $m.keyspace ?? "",
+    keys: $m.keys?.slice() ?? [],
+    keysOnly: $m.keysOnly ?? false,
+    pages: $m.pages ?? undefined,
+  };
+}
+
+export type ReadSnapshotRequest = snapshot.ReadSnapshotRequest;
+export const ReadSnapshotRequest = /* @__PURE__ */ messageType<snapshot.ReadSnapshotRequest, snapshot.DeepPartial<snapshot.ReadSnapshotRequest>>(
+  completeReadSnapshotRequest,
+  writeReadSnapshotRequest,
+  readReadSnapshotRequest,
+);
+
+function writeReadSnapshotResponse($w: WireWriter, $m: snapshot.DeepPartial<snapshot.ReadSnapshotResponse>): void {
+  if ($m.results != null) {
+    checkCount($m.results, "results");
+    for (const $element of $m.results) { $w.open(10); writeGetResponse($w, $element); $w.close(); }
+  }
+}
+
+function readReadSnapshotResponse($r: WireReader, $end: number): snapshot.ReadSnapshotResponse {
+  let results: snapshot.ReadSnapshotResponse["results"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(results, readGetResponse($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { results };
+}
+
+function completeReadSnapshotResponse($m: snapshot.DeepPartial<snapshot.ReadSnapshotResponse>): snapshot.ReadSnapshotResponse {
+  return {
+    results: $m.results?.map(completeGetResponse) ?? [],
+  };
+}
+
+export type ReadSnapshotResponse = snapshot.ReadSnapshotResponse;
+export const ReadSnapshotResponse = /* @__PURE__ */ messageType<snapshot.ReadSnapshotResponse, snapshot.DeepPartial<snapshot.ReadSnapshotResponse>>(
+  completeReadSnapshotResponse,
+  writeReadSnapshotResponse,
+  readReadSnapshotResponse,
+);
+
+function writeScanSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snapshot.ScanSnapshotRequest>): void {
+  if ($m.snapshotId != null && !($m.snapshotId.length === 0)) $w.bytes(10, $m.snapshotId);
+  if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
+  if ($m.range != null) { $w.open(26); writeKeyRange($w, $m.range); $w.close(); }
+  if ($m.reverse != null && !($m.reverse === false)) $w.bool(32, $m.reverse);
+  if ($m.pageSize != null && !($m.pageSize === 0)) $w.uint32(40, $m.pageSize);
+  if ($m.keysOnly != null && !($m.keysOnly === false)) $w.bool(48, $m.keysOnly);
+  if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(58, $m.cursor);
+  if ($m.count != null) { $w.open(66); writeSnapshotCountRequest($w, $m.count); $w.close(); }
+  if ($m.pages != null) { $w.uint32(72, $m.pages); }
+}
+
+function readScanSnapshotRequest($r: WireReader, $end: number): snapshot.ScanSnapshotRequest {
+  let snapshotId: snapshot.ScanSnapshotRequest["snapshotId"] = EMPTY_BYTES;
+  let keyspace: snapshot.ScanSnapshotRequest["keyspace"] = "";
+  let range: snapshot.ScanSnapshotRequest["range"] = undefined;
+  let reverse: snapshot.ScanSnapshotRequest["reverse"] = false;
+  let pageSize: snapshot.ScanSnapshotRequest["pageSize"] = 0;
+  let keysOnly: snapshot.ScanSnapshotRequest["keysOnly"] = false;
+  let cursor: snapshot.ScanSnapshotRequest["cursor"] = EMPTY_BYTES;
+  let count: snapshot.ScanSnapshotRequest["count"] = undefined;
+  let pages: snapshot.ScanSnapshotRequest["pages"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        snapshotId = $r.bytes();
+        break;
+      case 18:
+        keyspace = $r.stringVerify();
+        break;
+      case 26:
+        range = readKeyRange($r, $r.nestedEnd());
+        break;
+      case 32:
+        reverse = $r.bool();
+        break;
+      case 40:
+        pageSize = $r.uint32();
+        break;
+      case 48:
+        keysOnly = $r.bool();
+        break;
+      case 58:
+        cursor = $r.bytes();
+        break;
+      case 66:
+        count = readSnapshotCountRequest($r, $r.nestedEnd());
+        break;
+      case 72:
+        pages = $r.uint32();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { snapshotId, keyspace, range, reverse, pageSize, keysOnly, cursor, count, pages };
+}
+
+function completeScanSnapshotRequest($m: snapshot.DeepPartial<snapshot.ScanSnapshotRequest>): snapshot.ScanSnapshotRequest {
+  return {
+    snapshotId: $m.snapshotId ?? EMPTY_BYTES,
+    keyspace: $m.keyspace ?? "",
+    range: $m.range == null ? undefined : completeKeyRange($m.range),
+    reverse: $m.reverse ?? false,
+    pageSize: $m.pageSize ?? 0,
+    keysOnly: $m.keysOnly ?? false,
+    cursor: $m.cursor ?? EMPTY_BYTES,
+    count: $m.count == null ? undefined : completeSnapshotCountRequest($m.count),
+    pages: $m.pages ?? undefined,
+  };
+}
+
+export type ScanSnapshotRequest = snapshot.ScanSnapshotRequest;
+export const ScanSnapshotRequest = /* @__PURE__ */ messageType<snapshot.ScanSnapshotRequest, snapshot.DeepPartial<snapshot.ScanSnapshotRequest>>(
+  completeScanSnapshotRequest,
+  writeScanSnapshotRequest,
+  readScanSnapshotRequest,
+);
+
+function writeSnapshotCountRequest($w: WireWriter, $m: snapshot.DeepPartial<snapshot.SnapshotCountRequest>): void {
+  if ($m.limit != null && !($m.limit === 0)) $w.uint64(8, $m.limit);
+  if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(18, $m.cursor);
+}
+
+function readSnapshotCountRequest($r: WireReader, $end: number): snapshot.SnapshotCountRequest {
+  let limit: snapshot.SnapshotCountRequest["limit"] = 0;
+  let cursor: snapshot.SnapshotCountRequest["cursor"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        limit = $r.safeUint64();
+        break;
+      case 18:
+        cursor = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { limit, cursor };
+}
+
+function completeSnapshotCountRequest($m: snapshot.DeepPartial<snapshot.SnapshotCountRequest>): snapshot.SnapshotCountRequest {
+  return {
+    limit: $m.limit ?? 0,
+    cursor: $m.cursor ?? EMPTY_BYTES,
+  };
+}
+
+export type SnapshotCountRequest = snapshot.SnapshotCountRequest;
+export const SnapshotCountRequest = /* @__PURE__ */ messageType<snapshot.SnapshotCountRequest, snapshot.DeepPartial<snapshot.SnapshotCountRequest>>(
+  completeSnapshotCountRequest,
+  writeSnapshotCountRequest,
+  readSnapshotCountRequest,
+);
+
+function writeSnapshotCount($w: WireWriter, $m: snapshot.DeepPartial<snapshot.SnapshotCount>): void {
+  if ($m.keys != null && !($m.keys === 0)) $w.uint64(8, $m.keys);
+  if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(18, $m.cursor);
+}
+
+function readSnapshotCount($r: WireReader, $end: number): snapshot.SnapshotCount {
+  let keys: snapshot.SnapshotCount["keys"] = 0;
+  let cursor: snapshot.SnapshotCount["cursor"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 8:
+        keys = $r.safeUint64();
+        break;
+      case 18:
+        cursor = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { keys, cursor };
+}
+
+function completeSnapshotCount($m: snapshot.DeepPartial<snapshot.SnapshotCount>): snapshot.SnapshotCount {
+  return {
+    keys: $m.keys ?? 0,
+    cursor: $m.cursor ?? EMPTY_BYTES,
+  };
+}
+
+export type SnapshotCount = snapshot.SnapshotCount;
+export const SnapshotCount = /* @__PURE__ */ messageType<snapshot.SnapshotCount, snapshot.DeepPartial<snapshot.SnapshotCount>>(
+  completeSnapshotCount,
+  writeSnapshotCount,
+  readSnapshotCount,
+);
+
+function writeScanSnapshotResponse($w: WireWriter, $m: snapshot.DeepPartial<snapshot.ScanSnapshotResponse>): void {
+  if ($m.entries != null) {
+    checkCount($m.entries, "entries");
+    for (const $element of $m.entries) { $w.open(10); writeKeyValue($w, $element); $w.close(); }
+  }
+  if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(18, $m.cursor);
+  if ($m.counted != null) { $w.open(26); writeSnapshotCount($w, $m.counted); $w.close(); }
+}
+
+function readScanSnapshotResponse($r: WireReader, $end: number): snapshot.ScanSnapshotResponse {
+  let entries: snapshot.ScanSnapshotResponse["entries"] = [];
+  let cursor: snapshot.ScanSnapshotResponse["cursor"] = EMPTY_BYTES;
+  let counted: snapshot.ScanSnapshotResponse["counted"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(entries, readKeyValue($r, $r.nestedEnd()));
+        break;
+      case 18:
+        cursor = $r.bytes();
+        break;
+      case 26:
+        counted = readSnapshotCount($r, $r.nestedEnd());
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { entries, cursor, counted };
+}
+
+function completeScanSnapshotResponse($m: snapshot.DeepPartial<snapshot.ScanSnapshotResponse>): snapshot.ScanSnapshotResponse {
+  return {
+    entries: $m.entries?.map(completeKeyValue) ?? [],
+    cursor: $m.cursor ?? EMPTY_BYTES,
+    counted: $m.counted == null ? undefined : completeSnapshotCount($m.counted),
+  };
+}
+
+export type ScanSnapshotResponse = snapshot.ScanSnapshotResponse;
+export const ScanSnapshotResponse = /* @__PURE__ */ messageType<snapshot.ScanSnapshotResponse, snapshot.DeepPartial<snapshot.ScanSnapshotResponse>>(
+  completeScanSnapshotResponse,
+  writeScanSnapshotResponse,
+  readScanSnapshotResponse,
+);
+
 function writePipelineRequest($w: WireWriter, $m: pipeline.DeepPartial<pipeline.PipelineRequest>): void {
   if ($m.calls != null) {
     checkCount($m.calls, "calls");
@@ -9763,6 +10297,10 @@ function writePipelineCall($w: WireWriter, $m: pipeline.DeepPartial<pipeline.Pip
   if ($m.getMany != null) { $w.open(98); writeGetManyRequest($w, $m.getMany); $w.close(); }
   if ($m.firstPage != null) { $w.open(106); writeScanRequest($w, $m.firstPage); $w.close(); }
   if ($m.smallTake != null) { $w.open(114); writeTakeRequest($w, $m.smallTake); $w.close(); }
+  if ($m.openSnapshot != null) { $w.open(122); writeOpenSnapshotRequest($w, $m.openSnapshot); $w.close(); }
+  if ($m.readSnapshot != null) { $w.open(130); writeReadSnapshotRequest($w, $m.readSnapshot); $w.close(); }
+  if ($m.scanSnapshot != null) { $w.open(138); writeScanSnapshotRequest($w, $m.scanSnapshot); $w.close(); }
+  if ($m.releaseSnapshot != null) { $w.open(146); writeReleaseSnapshotRequest($w, $m.releaseSnapshot); $w.close(); }
 }
 
 function readPipelineCall($r: WireReader, $end: number): pipeline.PipelineCall {
@@ -9774,6 +10312,10 @@ function readPipelineCall($r: WireReader, $end: number): pipeline.PipelineCall {
   let getMany: pipeline.PipelineCall["getMany"] = undefined;
   let firstPage: pipeline.PipelineCall["firstPage"] = undefined;
   let smallTake: pipeline.PipelineCall["smallTake"] = undefined;
+  let openSnapshot: pipeline.PipelineCall["openSnapshot"] = undefined;
+  let readSnapshot: pipeline.PipelineCall["readSnapshot"] = undefined;
+  let scanSnapshot: pipeline.PipelineCall["scanSnapshot"] = undefined;
+  let releaseSnapshot: pipeline.PipelineCall["releaseSnapshot"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -9819,12 +10361,24 @@ function readPipelineCall($r: WireReader, $end: number): pipeline.PipelineCall {
       case 114:
         smallTake = readTakeRequest($r, $r.nestedEnd());
         break;
+      case 122:
+        openSnapshot = readOpenSnapshotRequest($r, $r.nestedEnd());
+        break;
+      case 130:
+        readSnapshot = readReadSnapshotRequest($r, $r.nestedEnd());
+        break;
+      case 138:
+        scanSnapshot = readScanSnapshotRequest($r, $r.nestedEnd());
+        break;
+      case 146:
+        releaseSnapshot = readReleaseSnapshotRequest($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { id, timeoutMs, call, traceparent, commit, getMany, firstPage, smallTake };
+  return { id, timeoutMs, call, traceparent, commit, getMany, firstPage, smallTake, openSnapshot, readSnapshot, scanSnapshot, releaseSnapshot };
 }
 
 function completePipelineCall($m: pipeline.DeepPartial<pipeline.PipelineCall>): pipeline.PipelineCall {
@@ -9856,6 +10410,10 @@ function completePipelineCall($m: pipeline.DeepPartial<pipeline.PipelineCall>): 
     getMany: $m.getMany == null ? undefined : completeGetManyRequest($m.getMany),
     firstPage: $m.firstPage == null ? undefined : completeScanRequest($m.firstPage),
     smallTake: $m.smallTake == null ? undefined : completeTakeRequest($m.smallTake),
+    openSnapshot: $m.openSnapshot == null ? undefined : completeOpenSnapshotRequest($m.openSnapshot),
+    readSnapshot: $m.readSnapshot == null ? undefined : completeReadSnapshotRequest($m.readSnapshot),
+    scanSnapshot: $m.scanSnapshot == null ? undefined : completeScanSnapshotRequest($m.scanSnapshot),
+    releaseSnapshot: $m.releaseSnapshot == null ? undefined : completeReleaseSnapshotRequest($m.releaseSnapshot),
   };
 }
 
@@ -9991,6 +10549,10 @@ function writePipelineAnswer($w: WireWriter, $m: pipeline.DeepPartial<pipeline.P
   if ($m.getMany != null) { $w.open(98); writeGetManyResponse($w, $m.getMany); $w.close(); }
   if ($m.firstPage != null) { $w.open(106); writeScanResponse($w, $m.firstPage); $w.close(); }
   if ($m.smallTake != null) { $w.open(114); writeTakeResponse($w, $m.smallTake); $w.close(); }
+  if ($m.openSnapshot != null) { $w.open(122); writeOpenSnapshotResponse($w, $m.openSnapshot); $w.close(); }
+  if ($m.readSnapshot != null) { $w.open(130); writeReadSnapshotResponse($w, $m.readSnapshot); $w.close(); }
+  if ($m.scanSnapshot != null) { $w.open(138); writeScanSnapshotResponse($w, $m.scanSnapshot); $w.close(); }
+  if ($m.releaseSnapshot != null) { $w.open(146); writeReleaseSnapshotResponse($w, $m.releaseSnapshot); $w.close(); }
 }
 
 function readPipelineAnswer($r: WireReader, $end: number): pipeline.PipelineAnswer {
@@ -10000,6 +10562,10 @@ function readPipelineAnswer($r: WireReader, $end: number): pipeline.PipelineAnsw
   let getMany: pipeline.PipelineAnswer["getMany"] = undefined;
   let firstPage: pipeline.PipelineAnswer["firstPage"] = undefined;
   let smallTake: pipeline.PipelineAnswer["smallTake"] = undefined;
+  let openSnapshot: pipeline.PipelineAnswer["openSnapshot"] = undefined;
+  let readSnapshot: pipeline.PipelineAnswer["readSnapshot"] = undefined;
+  let scanSnapshot: pipeline.PipelineAnswer["scanSnapshot"] = undefined;
+  let releaseSnapshot: pipeline.PipelineAnswer["releaseSnapshot"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -10045,12 +10611,24 @@ function readPipelineAnswer($r: WireReader, $end: number): pipeline.PipelineAnsw
       case 114:
         smallTake = readTakeResponse($r, $r.nestedEnd());
         break;
+      case 122:
+        openSnapshot = readOpenSnapshotResponse($r, $r.nestedEnd());
+        break;
+      case 130:
+        readSnapshot = readReadSnapshotResponse($r, $r.nestedEnd());
+        break;
+      case 138:
+        scanSnapshot = readScanSnapshotResponse($r, $r.nestedEnd());
+        break;
+      case 146:
+        releaseSnapshot = readReleaseSnapshotResponse($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { id, answer, commit, getMany, firstPage, smallTake };
+  return { id, answer, commit, getMany, firstPage, smallTake, openSnapshot, readSnapshot, scanSnapshot, releaseSnapshot };
 }
 
 function completePipelineAnswer($m: pipeline.DeepPartial<pipeline.PipelineAnswer>): pipeline.PipelineAnswer {
@@ -10084,6 +10662,10 @@ function completePipelineAnswer($m: pipeline.DeepPartial<pipeline.PipelineAnswer
     getMany: $m.getMany == null ? undefined : completeGetManyResponse($m.getMany),
     firstPage: $m.firstPage == null ? undefined : completeScanResponse($m.firstPage),
     smallTake: $m.smallTake == null ? undefined : completeTakeResponse($m.smallTake),
+    openSnapshot: $m.openSnapshot == null ? undefined : completeOpenSnapshotResponse($m.openSnapshot),
+    readSnapshot: $m.readSnapshot == null ? undefined : completeReadSnapshotResponse($m.readSnapshot),
+    scanSnapshot: $m.scanSnapshot == null ? undefined : completeScanSnapshotResponse($m.scanSnapshot),
+    releaseSnapshot: $m.releaseSnapshot == null ? undefined : completeReleaseSnapshotResponse($m.releaseSnapshot),
   };
 }
 
@@ -11073,534 +11655,6 @@ export const FenceStepsResponse = /* @__PURE__ */ messageType<restore.FenceSteps
   completeFenceStepsResponse,
   writeFenceStepsResponse,
   readFenceStepsResponse,
-);
-
-function writeOpenSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snapshot.OpenSnapshotRequest>): void {
-  if ($m.forBackup != null && !($m.forBackup === false)) $w.bool(8, $m.forBackup);
-  if ($m.keyspace != null) { $w.string(18, $m.keyspace); }
-  if ($m.onlyPrefix != null) { $w.bytes(26, $m.onlyPrefix); }
-}
-
-function readOpenSnapshotRequest($r: WireReader, $end: number): snapshot.OpenSnapshotRequest {
-  let forBackup: snapshot.OpenSnapshotRequest["forBackup"] = false;
-  let keyspace: snapshot.OpenSnapshotRequest["keyspace"] = undefined;
-  let onlyPrefix: snapshot.OpenSnapshotRequest["onlyPrefix"] = undefined;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 8:
-        forBackup = $r.bool();
-        break;
-      case 18:
-        keyspace = $r.stringVerify();
-        break;
-      case 26:
-        onlyPrefix = $r.bytes();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { forBackup, keyspace, onlyPrefix };
-}
-
-function completeOpenSnapshotRequest($m: snapshot.DeepPartial<snapshot.OpenSnapshotRequest>): snapshot.OpenSnapshotRequest {
-  return {
-    forBackup: $m.forBackup ?? false,
-    keyspace: $m.keyspace ?? undefined,
-    onlyPrefix: $m.onlyPrefix ?? undefined,
-  };
-}
-
-export type OpenSnapshotRequest = snapshot.OpenSnapshotRequest;
-export const OpenSnapshotRequest = /* @__PURE__ */ messageType<snapshot.OpenSnapshotRequest, snapshot.DeepPartial<snapshot.OpenSnapshotRequest>>(
-  completeOpenSnapshotRequest,
-  writeOpenSnapshotRequest,
-  readOpenSnapshotRequest,
-);
-
-function writeOpenSnapshotResponse($w: WireWriter, $m: snapshot.DeepPartial<snapshot.OpenSnapshotResponse>): void {
-  if ($m.snapshotId != null && !($m.snapshotId.length === 0)) $w.bytes(10, $m.snapshotId);
-  if ($m.leaseMs != null && !($m.leaseMs === 0)) $w.uint64(16, $m.leaseMs);
-  if ($m.maxAgeMs != null && !($m.maxAgeMs === 0)) $w.uint64(24, $m.maxAgeMs);
-  if ($m.takenAtMs != null && !($m.takenAtMs === 0)) $w.uint64(32, $m.takenAtMs);
-  if ($m.revisions != null) {
-    checkCount($m.revisions, "revisions");
-    for (const $element of $m.revisions) { $w.open(42); writeShardRevision($w, $element); $w.close(); }
-  }
-}
-
-function readOpenSnapshotResponse($r: WireReader, $end: number): snapshot.OpenSnapshotResponse {
-  let snapshotId: snapshot.OpenSnapshotResponse["snapshotId"] = EMPTY_BYTES;
-  let leaseMs: snapshot.OpenSnapshotResponse["leaseMs"] = 0;
-  let maxAgeMs: snapshot.OpenSnapshotResponse["maxAgeMs"] = 0;
-  let takenAtMs: snapshot.OpenSnapshotResponse["takenAtMs"] = 0;
-  let revisions: snapshot.OpenSnapshotResponse["revisions"] = [];
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        snapshotId = $r.bytes();
-        break;
-      case 16:
-        leaseMs = $r.safeUint64();
-        break;
-      case 24:
-        maxAgeMs = $r.safeUint64();
-        break;
-      case 32:
-        takenAtMs = $r.safeUint64();
-        break;
-      case 42:
-        append(revisions, readShardRevision($r, $r.nestedEnd()));
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { snapshotId, leaseMs, maxAgeMs, takenAtMs, revisions };
-}
-
-function completeOpenSnapshotResponse($m: snapshot.DeepPartial<snapshot.OpenSnapshotResponse>): snapshot.OpenSnapshotResponse {
-  return {
-    snapshotId: $m.snapshotId ?? EMPTY_BYTES,
-    leaseMs: $m.leaseMs ?? 0,
-    maxAgeMs: $m.maxAgeMs ?? 0,
-    takenAtMs: $m.takenAtMs ?? 0,
-    revisions: $m.revisions?.map(completeShardRevision) ?? [],
-  };
-}
-
-export type OpenSnapshotResponse = snapshot.OpenSnapshotResponse;
-export const OpenSnapshotResponse = /* @__PURE__ */ messageType<snapshot.OpenSnapshotResponse, snapshot.DeepPartial<snapshot.OpenSnapshotResponse>>(
-  completeOpenSnapshotResponse,
-  writeOpenSnapshotResponse,
-  readOpenSnapshotResponse,
-);
-
-function writeRenewSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snapshot.RenewSnapshotRequest>): void {
-  if ($m.snapshotId != null && !($m.snapshotId.length === 0)) $w.bytes(10, $m.snapshotId);
-}
-
-function readRenewSnapshotRequest($r: WireReader, $end: number): snapshot.RenewSnapshotRequest {
-  let snapshotId: snapshot.RenewSnapshotRequest["snapshotId"] = EMPTY_BYTES;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        snapshotId = $r.bytes();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { snapshotId };
-}
-
-function completeRenewSnapshotRequest($m: snapshot.DeepPartial<snapshot.RenewSnapshotRequest>): snapshot.RenewSnapshotRequest {
-  return {
-    snapshotId: $m.snapshotId ?? EMPTY_BYTES,
-  };
-}
-
-export type RenewSnapshotRequest = snapshot.RenewSnapshotRequest;
-export const RenewSnapshotRequest = /* @__PURE__ */ messageType<snapshot.RenewSnapshotRequest, snapshot.DeepPartial<snapshot.RenewSnapshotRequest>>(
-  completeRenewSnapshotRequest,
-  writeRenewSnapshotRequest,
-  readRenewSnapshotRequest,
-);
-
-function writeRenewSnapshotResponse(_$w: WireWriter, _$m: snapshot.DeepPartial<snapshot.RenewSnapshotResponse>): void {
-}
-
-function readRenewSnapshotResponse($r: WireReader, $end: number): snapshot.RenewSnapshotResponse {
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return {  };
-}
-
-function completeRenewSnapshotResponse(_$m: snapshot.DeepPartial<snapshot.RenewSnapshotResponse>): snapshot.RenewSnapshotResponse {
-  return {
-  };
-}
-
-export type RenewSnapshotResponse = snapshot.RenewSnapshotResponse;
-export const RenewSnapshotResponse = /* @__PURE__ */ messageType<snapshot.RenewSnapshotResponse, snapshot.DeepPartial<snapshot.RenewSnapshotResponse>>(
-  completeRenewSnapshotResponse,
-  writeRenewSnapshotResponse,
-  readRenewSnapshotResponse,
-);
-
-function writeReleaseSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snapshot.ReleaseSnapshotRequest>): void {
-  if ($m.snapshotId != null && !($m.snapshotId.length === 0)) $w.bytes(10, $m.snapshotId);
-}
-
-function readReleaseSnapshotRequest($r: WireReader, $end: number): snapshot.ReleaseSnapshotRequest {
-  let snapshotId: snapshot.ReleaseSnapshotRequest["snapshotId"] = EMPTY_BYTES;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        snapshotId = $r.bytes();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { snapshotId };
-}
-
-function completeReleaseSnapshotRequest($m: snapshot.DeepPartial<snapshot.ReleaseSnapshotRequest>): snapshot.ReleaseSnapshotRequest {
-  return {
-    snapshotId: $m.snapshotId ?? EMPTY_BYTES,
-  };
-}
-
-export type ReleaseSnapshotRequest = snapshot.ReleaseSnapshotRequest;
-export const ReleaseSnapshotRequest = /* @__PURE__ */ messageType<snapshot.ReleaseSnapshotRequest, snapshot.DeepPartial<snapshot.ReleaseSnapshotRequest>>(
-  completeReleaseSnapshotRequest,
-  writeReleaseSnapshotRequest,
-  readReleaseSnapshotRequest,
-);
-
-function writeReleaseSnapshotResponse(_$w: WireWriter, _$m: snapshot.DeepPartial<snapshot.ReleaseSnapshotResponse>): void {
-}
-
-function readReleaseSnapshotResponse($r: WireReader, $end: number): snapshot.ReleaseSnapshotResponse {
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return {  };
-}
-
-function completeReleaseSnapshotResponse(_$m: snapshot.DeepPartial<snapshot.ReleaseSnapshotResponse>): snapshot.ReleaseSnapshotResponse {
-  return {
-  };
-}
-
-export type ReleaseSnapshotResponse = snapshot.ReleaseSnapshotResponse;
-export const ReleaseSnapshotResponse = /* @__PURE__ */ messageType<snapshot.ReleaseSnapshotResponse, snapshot.DeepPartial<snapshot.ReleaseSnapshotResponse>>(
-  completeReleaseSnapshotResponse,
-  writeReleaseSnapshotResponse,
-  readReleaseSnapshotResponse,
-);
-
-function writeReadSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snapshot.ReadSnapshotRequest>): void {
-  if ($m.snapshotId != null && !($m.snapshotId.length === 0)) $w.bytes(10, $m.snapshotId);
-  if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
-  if ($m.keys != null) {
-    checkCount($m.keys, "keys");
-    for (const $element of $m.keys) { $w.bytes(26, $element); }
-  }
-  if ($m.keysOnly != null && !($m.keysOnly === false)) $w.bool(32, $m.keysOnly);
-  if ($m.pages != null) { $w.uint32(40, $m.pages); }
-}
-
-function readReadSnapshotRequest($r: WireReader, $end: number): snapshot.ReadSnapshotRequest {
-  let snapshotId: snapshot.ReadSnapshotRequest["snapshotId"] = EMPTY_BYTES;
-  let keyspace: snapshot.ReadSnapshotRequest["keyspace"] = "";
-  let keys: snapshot.ReadSnapshotRequest["keys"] = [];
-  let keysOnly: snapshot.ReadSnapshotRequest["keysOnly"] = false;
-  let pages: snapshot.ReadSnapshotRequest["pages"] = undefined;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        snapshotId = $r.bytes();
-        break;
-      case 18:
-        keyspace = $r.stringVerify();
-        break;
-      case 26:
-        append(keys, $r.bytes());
-        break;
-      case 32:
-        keysOnly = $r.bool();
-        break;
-      case 40:
-        pages = $r.uint32();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { snapshotId, keyspace, keys, keysOnly, pages };
-}
-
-function completeReadSnapshotRequest($m: snapshot.DeepPartial<snapshot.ReadSnapshotRequest>): snapshot.ReadSnapshotRequest {
-  return {
-    snapshotId: $m.snapshotId ?? EMPTY_BYTES,
-    keyspace: $m.keyspace ?? "",
-    keys: $m.keys?.slice() ?? [],
-    keysOnly: $m.keysOnly ?? false,
-    pages: $m.pages ?? undefined,
-  };
-}
-
-export type ReadSnapshotRequest = snapshot.ReadSnapshotRequest;
-export const ReadSnapshotRequest = /* @__PURE__ */ messageType<snapshot.ReadSnapshotRequest, snapshot.DeepPartial<snapshot.ReadSnapshotRequest>>(
-  completeReadSnapshotRequest,
-  writeReadSnapshotRequest,
-  readReadSnapshotRequest,
-);
-
-function writeReadSnapshotResponse($w: WireWriter, $m: snapshot.DeepPartial<snapshot.ReadSnapshotResponse>): void {
-  if ($m.results != null) {
-    checkCount($m.results, "results");
-    for (const $element of $m.results) { $w.open(10); writeGetResponse($w, $element); $w.close(); }
-  }
-}
-
-function readReadSnapshotResponse($r: WireReader, $end: number): snapshot.ReadSnapshotResponse {
-  let results: snapshot.ReadSnapshotResponse["results"] = [];
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        append(results, readGetResponse($r, $r.nestedEnd()));
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { results };
-}
-
-function completeReadSnapshotResponse($m: snapshot.DeepPartial<snapshot.ReadSnapshotResponse>): snapshot.ReadSnapshotResponse {
-  return {
-    results: $m.results?.map(completeGetResponse) ?? [],
-  };
-}
-
-export type ReadSnapshotResponse = snapshot.ReadSnapshotResponse;
-export const ReadSnapshotResponse = /* @__PURE__ */ messageType<snapshot.ReadSnapshotResponse, snapshot.DeepPartial<snapshot.ReadSnapshotResponse>>(
-  completeReadSnapshotResponse,
-  writeReadSnapshotResponse,
-  readReadSnapshotResponse,
-);
-
-function writeScanSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snapshot.ScanSnapshotRequest>): void {
-  if ($m.snapshotId != null && !($m.snapshotId.length === 0)) $w.bytes(10, $m.snapshotId);
-  if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
-  if ($m.range != null) { $w.open(26); writeKeyRange($w, $m.range); $w.close(); }
-  if ($m.reverse != null && !($m.reverse === false)) $w.bool(32, $m.reverse);
-  if ($m.pageSize != null && !($m.pageSize === 0)) $w.uint32(40, $m.pageSize);
-  if ($m.keysOnly != null && !($m.keysOnly === false)) $w.bool(48, $m.keysOnly);
-  if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(58, $m.cursor);
-  if ($m.count != null) { $w.open(66); writeSnapshotCountRequest($w, $m.count); $w.close(); }
-  if ($m.pages != null) { $w.uint32(72, $m.pages); }
-}
-
-function readScanSnapshotRequest($r: WireReader, $end: number): snapshot.ScanSnapshotRequest {
-  let snapshotId: snapshot.ScanSnapshotRequest["snapshotId"] = EMPTY_BYTES;
-  let keyspace: snapshot.ScanSnapshotRequest["keyspace"] = "";
-  let range: snapshot.ScanSnapshotRequest["range"] = undefined;
-  let reverse: snapshot.ScanSnapshotRequest["reverse"] = false;
-  let pageSize: snapshot.ScanSnapshotRequest["pageSize"] = 0;
-  let keysOnly: snapshot.ScanSnapshotRequest["keysOnly"] = false;
-  let cursor: snapshot.ScanSnapshotRequest["cursor"] = EMPTY_BYTES;
-  let count: snapshot.ScanSnapshotRequest["count"] = undefined;
-  let pages: snapshot.ScanSnapshotRequest["pages"] = undefined;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        snapshotId = $r.bytes();
-        break;
-      case 18:
-        keyspace = $r.stringVerify();
-        break;
-      case 26:
-        range = readKeyRange($r, $r.nestedEnd());
-        break;
-      case 32:
-        reverse = $r.bool();
-        break;
-      case 40:
-        pageSize = $r.uint32();
-        break;
-      case 48:
-        keysOnly = $r.bool();
-        break;
-      case 58:
-        cursor = $r.bytes();
-        break;
-      case 66:
-        count = readSnapshotCountRequest($r, $r.nestedEnd());
-        break;
-      case 72:
-        pages = $r.uint32();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { snapshotId, keyspace, range, reverse, pageSize, keysOnly, cursor, count, pages };
-}
-
-function completeScanSnapshotRequest($m: snapshot.DeepPartial<snapshot.ScanSnapshotRequest>): snapshot.ScanSnapshotRequest {
-  return {
-    snapshotId: $m.snapshotId ?? EMPTY_BYTES,
-    keyspace: $m.keyspace ?? "",
-    range: $m.range == null ? undefined : completeKeyRange($m.range),
-    reverse: $m.reverse ?? false,
-    pageSize: $m.pageSize ?? 0,
-    keysOnly: $m.keysOnly ?? false,
-    cursor: $m.cursor ?? EMPTY_BYTES,
-    count: $m.count == null ? undefined : completeSnapshotCountRequest($m.count),
-    pages: $m.pages ?? undefined,
-  };
-}
-
-export type ScanSnapshotRequest = snapshot.ScanSnapshotRequest;
-export const ScanSnapshotRequest = /* @__PURE__ */ messageType<snapshot.ScanSnapshotRequest, snapshot.DeepPartial<snapshot.ScanSnapshotRequest>>(
-  completeScanSnapshotRequest,
-  writeScanSnapshotRequest,
-  readScanSnapshotRequest,
-);
-
-function writeSnapshotCountRequest($w: WireWriter, $m: snapshot.DeepPartial<snapshot.SnapshotCountRequest>): void {
-  if ($m.limit != null && !($m.limit === 0)) $w.uint64(8, $m.limit);
-  if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(18, $m.cursor);
-}
-
-function readSnapshotCountRequest($r: WireReader, $end: number): snapshot.SnapshotCountRequest {
-  let limit: snapshot.SnapshotCountRequest["limit"] = 0;
-  let cursor: snapshot.SnapshotCountRequest["cursor"] = EMPTY_BYTES;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 8:
-        limit = $r.safeUint64();
-        break;
-      case 18:
-        cursor = $r.bytes();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { limit, cursor };
-}
-
-function completeSnapshotCountRequest($m: snapshot.DeepPartial<snapshot.SnapshotCountRequest>): snapshot.SnapshotCountRequest {
-  return {
-    limit: $m.limit ?? 0,
-    cursor: $m.cursor ?? EMPTY_BYTES,
-  };
-}
-
-export type SnapshotCountRequest = snapshot.SnapshotCountRequest;
-export const SnapshotCountRequest = /* @__PURE__ */ messageType<snapshot.SnapshotCountRequest, snapshot.DeepPartial<snapshot.SnapshotCountRequest>>(
-  completeSnapshotCountRequest,
-  writeSnapshotCountRequest,
-  readSnapshotCountRequest,
-);
-
-function writeSnapshotCount($w: WireWriter, $m: snapshot.DeepPartial<snapshot.SnapshotCount>): void {
-  if ($m.keys != null && !($m.keys === 0)) $w.uint64(8, $m.keys);
-  if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(18, $m.cursor);
-}
-
-function readSnapshotCount($r: WireReader, $end: number): snapshot.SnapshotCount {
-  let keys: snapshot.SnapshotCount["keys"] = 0;
-  let cursor: snapshot.SnapshotCount["cursor"] = EMPTY_BYTES;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 8:
-        keys = $r.safeUint64();
-        break;
-      case 18:
-        cursor = $r.bytes();
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { keys, cursor };
-}
-
-function completeSnapshotCount($m: snapshot.DeepPartial<snapshot.SnapshotCount>): snapshot.SnapshotCount {
-  return {
-    keys: $m.keys ?? 0,
-    cursor: $m.cursor ?? EMPTY_BYTES,
-  };
-}
-
-export type SnapshotCount = snapshot.SnapshotCount;
-export const SnapshotCount = /* @__PURE__ */ messageType<snapshot.SnapshotCount, snapshot.DeepPartial<snapshot.SnapshotCount>>(
-  completeSnapshotCount,
-  writeSnapshotCount,
-  readSnapshotCount,
-);
-
-function writeScanSnapshotResponse($w: WireWriter, $m: snapshot.DeepPartial<snapshot.ScanSnapshotResponse>): void {
-  if ($m.entries != null) {
-    checkCount($m.entries, "entries");
-    for (const $element of $m.entries) { $w.open(10); writeKeyValue($w, $element); $w.close(); }
-  }
-  if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(18, $m.cursor);
-  if ($m.counted != null) { $w.open(26); writeSnapshotCount($w, $m.counted); $w.close(); }
-}
-
-function readScanSnapshotResponse($r: WireReader, $end: number): snapshot.ScanSnapshotResponse {
-  let entries: snapshot.ScanSnapshotResponse["entries"] = [];
-  let cursor: snapshot.ScanSnapshotResponse["cursor"] = EMPTY_BYTES;
-  let counted: snapshot.ScanSnapshotResponse["counted"] = undefined;
-  while ($r.pos < $end) {
-    const $tag = $r.tag();
-    switch ($tag) {
-      case 10:
-        append(entries, readKeyValue($r, $r.nestedEnd()));
-        break;
-      case 18:
-        cursor = $r.bytes();
-        break;
-      case 26:
-        counted = readSnapshotCount($r, $r.nestedEnd());
-        break;
-      default:
-        $r.skipType($tag & 7, 0, $tag >>> 3);
-    }
-  }
-  $r.expectEnd($end);
-  return { entries, cursor, counted };
-}
-
-function completeScanSnapshotResponse($m: snapshot.DeepPartial<snapshot.ScanSnapshotResponse>): snapshot.ScanSnapshotResponse {
-  return {
-    entries: $m.entries?.map(completeKeyValue) ?? [],
-    cursor: $m.cursor ?? EMPTY_BYTES,
-    counted: $m.counted == null ? undefined : completeSnapshotCount($m.counted),
-  };
-}
-
-export type ScanSnapshotResponse = snapshot.ScanSnapshotResponse;
-export const ScanSnapshotResponse = /* @__PURE__ */ messageType<snapshot.ScanSnapshotResponse, snapshot.DeepPartial<snapshot.ScanSnapshotResponse>>(
-  completeScanSnapshotResponse,
-  writeScanSnapshotResponse,
-  readScanSnapshotResponse,
 );
 
 function writeStandbyProgress($w: WireWriter, $m: standby.DeepPartial<standby.StandbyProgress>): void {
@@ -13057,6 +13111,54 @@ export const MonitoringServiceDefinition = {
 } as const;
 export type MonitoringServiceDefinition = typeof MonitoringServiceDefinition;
 
+export const SnapshotServiceDefinition = {
+  name: "SnapshotService",
+  fullName: "titan.v1.SnapshotService",
+  methods: {
+    openSnapshot: {
+      name: "OpenSnapshot",
+      requestType: /* @__PURE__ */ onTheWire(OpenSnapshotRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(OpenSnapshotResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    renewSnapshot: {
+      name: "RenewSnapshot",
+      requestType: /* @__PURE__ */ onTheWire(RenewSnapshotRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(RenewSnapshotResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    releaseSnapshot: {
+      name: "ReleaseSnapshot",
+      requestType: /* @__PURE__ */ onTheWire(ReleaseSnapshotRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ReleaseSnapshotResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    readSnapshot: {
+      name: "ReadSnapshot",
+      requestType: /* @__PURE__ */ onTheWire(ReadSnapshotRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ReadSnapshotResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+    scanSnapshot: {
+      name: "ScanSnapshot",
+      requestType: /* @__PURE__ */ onTheWire(ScanSnapshotRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ScanSnapshotResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+  },
+} as const;
+export type SnapshotServiceDefinition = typeof SnapshotServiceDefinition;
+
 export const PipelineServiceDefinition = {
   name: "PipelineService",
   fullName: "titan.v1.PipelineService",
@@ -13152,54 +13254,6 @@ export const RestoreServiceDefinition = {
   },
 } as const;
 export type RestoreServiceDefinition = typeof RestoreServiceDefinition;
-
-export const SnapshotServiceDefinition = {
-  name: "SnapshotService",
-  fullName: "titan.v1.SnapshotService",
-  methods: {
-    openSnapshot: {
-      name: "OpenSnapshot",
-      requestType: /* @__PURE__ */ onTheWire(OpenSnapshotRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(OpenSnapshotResponse),
-      responseStream: false,
-      options: { idempotencyLevel: "IDEMPOTENT" },
-    },
-    renewSnapshot: {
-      name: "RenewSnapshot",
-      requestType: /* @__PURE__ */ onTheWire(RenewSnapshotRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(RenewSnapshotResponse),
-      responseStream: false,
-      options: { idempotencyLevel: "IDEMPOTENT" },
-    },
-    releaseSnapshot: {
-      name: "ReleaseSnapshot",
-      requestType: /* @__PURE__ */ onTheWire(ReleaseSnapshotRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(ReleaseSnapshotResponse),
-      responseStream: false,
-      options: { idempotencyLevel: "IDEMPOTENT" },
-    },
-    readSnapshot: {
-      name: "ReadSnapshot",
-      requestType: /* @__PURE__ */ onTheWire(ReadSnapshotRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(ReadSnapshotResponse),
-      responseStream: false,
-      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
-    },
-    scanSnapshot: {
-      name: "ScanSnapshot",
-      requestType: /* @__PURE__ */ onTheWire(ScanSnapshotRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(ScanSnapshotResponse),
-      responseStream: false,
-      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
-    },
-  },
-} as const;
-export type SnapshotServiceDefinition = typeof SnapshotServiceDefinition;
 
 export const StandbyServiceDefinition = {
   name: "StandbyService",

@@ -19,11 +19,11 @@ export type { BackupServiceClient, BackupServiceImplementation } from "./backup.
 export type { FeedServiceClient, FeedServiceImplementation } from "./feed.js";
 export type { QuorumFeedServiceClient, QuorumFeedServiceImplementation } from "./feed.js";
 export type { MonitoringServiceClient, MonitoringServiceImplementation } from "./monitoring.js";
+export type { SnapshotServiceClient, SnapshotServiceImplementation } from "./snapshot.js";
 export type { PipelineServiceClient, PipelineServiceImplementation } from "./pipeline.js";
 export type { QuorumServiceClient, QuorumServiceImplementation } from "./quorum.js";
 export type { QuotaServiceClient, QuotaServiceImplementation } from "./quota.js";
 export type { RescueServiceClient, RescueServiceImplementation } from "./rescue.js";
 export type { RestoreServiceClient, RestoreServiceImplementation } from "./restore.js";
-export type { SnapshotServiceClient, SnapshotServiceImplementation } from "./snapshot.js";
 export type { StandbyServiceClient, StandbyServiceImplementation } from "./standby.js";
 export type { WatchServiceClient, WatchServiceImplementation } from "./watch.js";

@@ -27,6 +27,16 @@ import type {
   TxnRequest,
   TxnResponse,
 } from "./kv.js";
+import type {
+  OpenSnapshotRequest,
+  OpenSnapshotResponse,
+  ReadSnapshotRequest,
+  ReadSnapshotResponse,
+  ReleaseSnapshotRequest,
+  ReleaseSnapshotResponse,
+  ScanSnapshotRequest,
+  ScanSnapshotResponse,
+} from "./snapshot.js";
 
 export const protobufPackage = "titan.v1";
 
@@ -46,7 +56,7 @@ export interface PipelineCall {
   id: number;
   /** How long it may take from its arrival on. 0: as long as the server allows. */
   timeoutMs: number;
-  /** What is asked. One must be set, unless `commit`, `get_many`, `first_page` or `small_take` is. */
+  /** What is asked. One must be set, unless one of the calls below `traceparent` is. */
   call:
     | //
     /** As KvService.Put. */
@@ -93,7 +103,26 @@ export interface PipelineCall {
    * As KvExtensionService.Take, but it cannot be cancelled, and a large answer delays the others.
    * Servers that know it say so in GetClusterMapResponse.pipelines_takes.
    */
-  smallTake?: TakeRequest | undefined;
+  smallTake?:
+    | TakeRequest
+    | undefined;
+  /**
+   * As SnapshotService.OpenSnapshot. Nodes before 0.9.0 answer this call and the next three with
+   * FIELD_INVALID for the field "call".
+   */
+  openSnapshot?:
+    | OpenSnapshotRequest
+    | undefined;
+  /** As SnapshotService.ReadSnapshot. */
+  readSnapshot?:
+    | ReadSnapshotRequest
+    | undefined;
+  /** As SnapshotService.ScanSnapshot. */
+  scanSnapshot?:
+    | ScanSnapshotRequest
+    | undefined;
+  /** As SnapshotService.ReleaseSnapshot. */
+  releaseSnapshot?: ReleaseSnapshotRequest | undefined;
 }
 
 /** Answers that travel together. */
@@ -145,10 +174,7 @@ export interface PipelineAnswer {
     /** Any call may fail. */
     { $case: "failure"; value: PipelineFailure }
     | //
-    /**
-     * The answer to a get, get_many or first_page is so large that it would hold others up: use the
-     * unary call, or Scan.
-     */
+    /** The answer to a read is so large that it would hold others up: use the unary call, or Scan. */
     { $case: "tooLarge"; value: boolean }
     | undefined;
   /** The answer to a commit, instead of `answer`. */
@@ -164,7 +190,23 @@ export interface PipelineAnswer {
     | ScanResponse
     | undefined;
   /** The answer to a small_take, instead of `answer`. */
-  smallTake?: TakeResponse | undefined;
+  smallTake?:
+    | TakeResponse
+    | undefined;
+  /** The answer to an open_snapshot, instead of `answer`. */
+  openSnapshot?:
+    | OpenSnapshotResponse
+    | undefined;
+  /** The answer to a read_snapshot, instead of `answer`. */
+  readSnapshot?:
+    | ReadSnapshotResponse
+    | undefined;
+  /** The answer to a scan_snapshot, instead of `answer`. */
+  scanSnapshot?:
+    | ScanSnapshotResponse
+    | undefined;
+  /** The answer to a release_snapshot, instead of `answer`. */
+  releaseSnapshot?: ReleaseSnapshotResponse | undefined;
 }
 
 /** What a unary call's status and details would say. */
