@@ -19,8 +19,8 @@ x-node: &node
   environment:
     # compose.yaml, which the nodes extend, sets it.
     TITAN_INSECURE: "false"
-    # An existing cluster keeps its shards, and logs how to turn automatic splits on.
-    TITAN_SHARDS: ${TITAN_SHARDS:-auto}
+    # Empty means `auto`. An existing cluster keeps its shards.
+    TITAN_SHARDS: ${TITAN_SHARDS:-}
     TITAN_TLS_CA_FILE: /secrets/ca.crt
     TITAN_TLS_CERT_FILE: /secrets/node.pem
     TITAN_TLS_KEY_FILE: /secrets/node.pem

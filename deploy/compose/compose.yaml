@@ -28,7 +28,7 @@ x-node: &node
     # The ports are published only on loopback.
     TITAN_INSECURE: "true"
     TITAN_PEERS: node1@node1:7420@node1:7421,node2@node2:7420@node2:7421,node3@node3:7420@node3:7421
-    # `auto` is recommended for a new cluster. Empty means 16.
+    # Empty means `auto`. An existing cluster keeps its shards.
     TITAN_SHARDS: ${TITAN_SHARDS:-}
     TITAN_CONSOLE_ADDR: 0.0.0.0:7440
     TITAN_API_ADDR: 0.0.0.0:7460

@@ -39,8 +39,7 @@ data:
       "httpAddr": "0.0.0.0:7480",
       "join": "titan.titan.svc.cluster.local:7420",
       "raftAddr": "0.0.0.0:7421",
-      "rootTokenFile": "/etc/titan/access/token",
-      "shards": "auto"
+      "rootTokenFile": "/etc/titan/access/token"
     }
 kind: ConfigMap
 metadata:
@@ -128,8 +127,7 @@ spec:
             "httpAddr": "0.0.0.0:7480",
             "join": "titan.titan.svc.cluster.local:7420",
             "raftAddr": "0.0.0.0:7421",
-            "rootTokenFile": "/etc/titan/access/token",
-            "shards": "auto"
+            "rootTokenFile": "/etc/titan/access/token"
           }
       labels:
         app.kubernetes.io/component: node

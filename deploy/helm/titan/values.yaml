@@ -29,7 +29,7 @@ index: ""
 # Memory limit of a node, such as `1GiB`: it queues or refuses calls to stay below. The default is the container's limit.
 # @schema {"pattern": "^([0-9.]+ ?([KMGT]iB)?)?$"}
 maxMemory: ""
-# Further server settings in camelCase, such as `{shards: auto}`. A change restarts the pods.
+# Further server settings in camelCase, such as `{requestTimeout: 30s}`. A change restarts the pods.
 settings: {}
 # Further environment variables of the nodes, such as `OTEL_EXPORTER_OTLP_ENDPOINT`.
 env: []

@@ -101,7 +101,7 @@ function resource(manifests: string, kind: string): string {
 
 async function checkPlainManifests(): Promise<void> {
   // A Job's image cannot be changed, so a file with the Job could not be applied for an upgrade.
-  const values = { ...SECURED, settings: { shards: "auto" }, init: { enabled: false } };
+  const values = { ...SECURED, init: { enabled: false } };
   const rendered = await renderExactly(values, "--no-hooks");
   const text = [
     `# Generated from the Helm chart by \`${UPDATE}\`.`,
