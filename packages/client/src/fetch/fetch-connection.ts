@@ -1,5 +1,5 @@
 /**
- * The connection of the fetch client: each call is one gRPC-Web request to the same URL. It holds
+ * The connection of the fetch client, which sends calls as gRPC-Web requests to one URL. It holds
  * no socket, so it is always up. A *probe* is a harmless request that tests the connection, and a
  * *sweep* sends many probes to clear dead connections from the pool of `fetch` (see `liveness.ts`).
  */
@@ -41,6 +41,7 @@ import {
 import type { ResolvedFetchOptions } from "./fetch-options.js";
 import { discard, messagesOf, toFrame } from "./frames.js";
 import { GlobalFetch } from "./global-fetch.js";
+import { type JointCall, JointCalls } from "./joint-calls.js";
 import { Liveness } from "./liveness.js";
 import { SharedWatches } from "./shared-watches.js";
 
@@ -72,6 +73,9 @@ const PROMOTED_FROM = "titan-promoted-from";
 /** A method that was answered this recently probably needs no new CORS preflight. */
 const PREFLIGHT_MS = 30_000;
 const REQUEST_ID_BYTES = 16;
+const JOINED: ReadonlySet<Method> = new Set<JointCall["$case"]>(["get", "put", "delete"]);
+/** A response of the pipeline service can be about half this large. */
+const MIN_JOINT_MESSAGE_BYTES = 1024 * 1024;
 
 /**
  * The administrative writes whose resent copy is refused if the first copy succeeded, each with the
@@ -95,6 +99,7 @@ export class FetchConnection implements Connection {
   readonly #globalFetch: GlobalFetch;
   readonly #token: BearerToken;
   readonly #watches: SharedWatches | undefined;
+  readonly #joint: JointCalls | undefined;
   #streamedScans = 0;
   readonly #liveness: Liveness;
   readonly #answeredAtMs = new Map<Method, number>();
@@ -113,6 +118,12 @@ export class FetchConnection implements Connection {
     this.#globalFetch = new GlobalFetch(options.url);
     this.#liveness = new Liveness(options, clock);
     this.#token = new BearerToken(options);
+    // In a Worker, the calls of two requests must not share one.
+    if (options.isolatesCalls !== true && options.maxMessageBytes >= MIN_JOINT_MESSAGE_BYTES) {
+      this.#joint = new JointCalls((calls, signal, onSend) =>
+        this.#stream("pipeline", { calls }, signal, undefined, onSend),
+      );
+    }
     if (!options.multiplexing) return;
     this.#watches = new SharedWatches({
       clock,
@@ -138,7 +149,12 @@ export class FetchConnection implements Connection {
     if (isRisky || (!canOverlap && liveness.isIdle)) await this.#probe(signal, endMs);
     const mayBeOfCopy = mayResend ? await this.#observe(method, signal, endMs) : undefined;
     const sent = mayResend && method === "put" ? withRequestId(request as PutRequest) : request;
-    const send = (end: AbortSignal) => this.#callOnce(method, sent as never, end, endMs, markSent);
+    const send = async (end: AbortSignal) => {
+      const call = { $case: method, value: sent } as JointCall;
+      const mayJoin = canOverlap && JOINED.has(method);
+      const answer = mayJoin ? await this.#callJointly(call, end, endMs, markSent) : undefined;
+      return answer ?? this.#callOnce(method, sent as never, end, endMs, markSent);
+    };
     try {
       if (this.#needsSweep) await this.#check(signal);
       return await (canOverlap ? liveness.interruptibly(signal, send) : send(signal));
@@ -295,6 +311,19 @@ export class FetchConnection implements Connection {
     // The page is too large for a pipeline.
     for await (const streamed of this.#stream("scan", firstPage, signal)) return streamed;
     throw connectionLost("the server ended the scan without a page");
+  }
+
+  /** @returns undefined if the call has to be sent alone */
+  async #callJointly(call: JointCall, signal: AbortSignal, endMs: number, onSend: () => void) {
+    if (this.#joint === undefined) return undefined;
+    await this.#token.prepare(signal);
+    const { authorization } = this.#token;
+    const timeoutMs = wholeMs(endMs - this.#clock.monotonicMs());
+    try {
+      return await unlessAborted(this.#joint.call({ call, timeoutMs, signal, onSend }), signal);
+    } catch (error) {
+      return this.#token.fail(error, authorization, signal);
+    }
   }
 
   /** Makes a unary call. It ends with the signal even if a custom `fetch` ignores it. */
