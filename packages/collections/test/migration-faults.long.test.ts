@@ -395,7 +395,9 @@ test("opening does not scan all records if the schema declares no default for an
     .refine(() => ++reads > 0);
   await old.putMany(range(100).map((id) => ({ id })));
   await openCollection(db, "c", BY_STATE);
-  const before = await dump();
+  const [[key, definition], ...records] = (await dump()) as [[string, string], ...unknown[]];
   await openCollection(db, "c", { ...BY_STATE, schema });
-  expect([reads, await dump()]).toEqual([8, before]);
+  // The only write notes that the schema converts the field.
+  const noted = definition.replace('"state":"ready"', '"state":"ready","derived":true');
+  expect([reads, await dump()]).toEqual([8, [[key, noted], ...records]]);
 });
