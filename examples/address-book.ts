@@ -4,7 +4,7 @@
  *   1. bitcask dump ./address-book > book.ndjson
  *   2. titan import book.ndjson
  *   3. Change the line that defines `open` to:
- *      const open = async () => new (await import("@titan/client")).TitanClient({ exactlyOnce: true });
+ *      const open = async () => new (await import("@titan/client")).TitanClient();
  */
 import { openCollection } from "@titan/collections";
 import { z } from "zod";

@@ -13,7 +13,7 @@ export async function planTheDay(
   await using db: KeyValueStore<Task> =
     "directory" in where
       ? await Bitcask.open<Task>(where.directory, { values: "json" })
-      : new TitanClient<Task>({ endpoints: where.endpoints, values: "json", exactlyOnce: true });
+      : new TitanClient<Task>({ endpoints: where.endpoints, values: "json" });
 
   for (const title of ["wake up", "write", "walk", "sleep"]) {
     const { value: id } = await db.increment("day:last-id");

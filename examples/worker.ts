@@ -37,7 +37,7 @@ async function handle(request: Request, db: TitanClient): Promise<Response> {
 // oxlint-disable-next-line import/no-default-export -- Workers require it
 export default {
   async fetch(request: Request, env: Env): Promise<Response> {
-    titan ??= new TitanClient({ url: env.TITAN_URL, token: env.TITAN_TOKEN, exactlyOnce: true });
+    titan ??= new TitanClient({ url: env.TITAN_URL, token: env.TITAN_TOKEN });
     try {
       return await handle(request, titan);
     } catch (error) {

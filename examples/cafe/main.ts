@@ -12,7 +12,7 @@ const cluster = optionsFromEnv();
 await using db: KeyValueStore<string> =
   cluster.endpoints === undefined
     ? await Bitcask.open(directory, { values: "string" })
-    : new TitanClient({ ...cluster, exactlyOnce: true });
+    : new TitanClient(cluster);
 const cafe = await openCafe(db);
 await using server = await listen({ cafe, publicDirectory }, Number(process.env["PORT"] || 3000));
 

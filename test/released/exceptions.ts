@@ -11,4 +11,11 @@ export interface Exception {
   readonly edits: readonly (readonly [before: string, after: string])[];
 }
 
-export const EXCEPTIONS: readonly Exception[] = [];
+export const EXCEPTIONS: readonly Exception[] = [
+  {
+    place: "docs/guide/testing.md:16",
+    step: "writes-are-retried-by-default",
+    error: /to be .*CLIENT_UNAVAILABLE/,
+    edits: [["server.client()", "server.client({ exactlyOnce: false })"]],
+  },
+];

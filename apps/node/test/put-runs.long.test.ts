@@ -19,6 +19,7 @@ afterEach(() => runs.mockRestore());
 async function connect(cluster: TestCluster, id = "n1", token?: string) {
   const clock = {
     monotonicMs: () => 0,
+    wallMs: () => Date.now(),
     schedule(delayMs: number, callback: () => void) {
       const timer = setTimeout(callback, delayMs);
       return () => clearTimeout(timer);

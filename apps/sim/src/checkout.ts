@@ -11,6 +11,7 @@ export { layoutAt, layoutOf } from "../../node/src/model/map/shard-layout.js";
 export { PeerNetwork } from "../../node/src/peer/peer-network.js";
 export { ShardRequests } from "../../node/src/routing/shard-requests.js";
 export { decodeCommand } from "../../node/src/shard/commands/command-codec.js";
+export { NamedSessions } from "../../node/src/shard/commands/named-sessions.js";
 export { ReplicaCuts } from "../../node/src/shard/cut/replica-cuts.js";
 export { ReadBarrier } from "../../node/src/shard/read-barrier.js";
 export { ChangeHistory } from "../../node/src/shard/state/change-history.js";

@@ -99,7 +99,7 @@ async function measure(
   const finish = async (): Promise<void> => {
     while (clients.some((client) => client.isBusy && !lost?.has(client))) await world.sleep(10);
   };
-  // The first commit of a client opens its connection and session.
+  // The first commit of a client opens its connection.
   for (const client of clients)
     client.run(() => client.sdk.transaction(async (tx) => tx.put("price", "5")));
   await finish();

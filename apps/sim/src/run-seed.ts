@@ -26,6 +26,8 @@ import { WORKLOADS } from "./workloads/all.js";
 const HEAL_WITHIN_MS = 120_000;
 /** The most timers that an idle node may have, apart from those of its Raft groups. */
 const MAX_IDLE_TIMERS = 60;
+/** How far a client's clock is ahead: not at all, near the limits of a session's stamp, or by a year. */
+const CLOCK_ERRORS_MS = [0, 0, 0, 30_000, 59_990, 61_000, -30_000, -535_000, 3.2e10, -3.2e10];
 /** These keys cover every shard of a cluster with up to three shards. */
 const PROBE_KEYS = ["a", "b", "c", "d", "e", "f", "g", "h"];
 
@@ -87,7 +89,7 @@ function isScripted({ rollback, aging, progress, locations, quorum, splits }: Sc
   );
 }
 
-function addClients(cluster: SimCluster, { workloads }: Scenario): void {
+function addClients(cluster: SimCluster, { workloads, mostSessions }: Scenario): void {
   const { random } = cluster.world;
   const { quorum, recovery, transactions } = cluster.scenario;
   const spreadsCalls = (quorum ?? transactions ?? recovery) !== undefined;
@@ -96,10 +98,13 @@ function addClients(cluster: SimCluster, { workloads }: Scenario): void {
       pipelining: random.chance(0.8),
       discovery: random.chance(0.5),
       exactlyOnce: random.chance(0.4),
-      // Only clients with these options send consecutive puts that a node processes together.
+      // Only a pipeline has consecutive puts that a node processes together.
       ...(workloads.includes("bulk") && { pipelining: true, exactlyOnce: false }),
+      ...(mostSessions !== undefined && { exactlyOnce: true }),
     };
     const client = new SimClient(cluster, name, options);
+    if (mostSessions !== undefined)
+      client.process.machine.wallOffsetMs = random.pick(CLOCK_ERRORS_MS);
     client.abortChance = random.pick([0, 0, 0.2]);
     if (spreadsCalls && name !== "c1") client.chooseAddress = () => anyAddress(client);
     cluster.world.note(name, "connects", options);

@@ -98,6 +98,7 @@ const SPLITS: readonly FaultName[] = [
   "split before a retry",
 ];
 const LONG_EVERY = 20;
+const EVICTIONS_EVERY = 11;
 const NEW_FACTOR_EVERY = 50;
 /** Simulating idle hours costs mostly ticks and checksum audits, so long runs have fewer of both. */
 const LONG_SETTINGS = { electionTimeout: 1_500, heartbeatInterval: 250, auditInterval: 900_000 };
@@ -147,7 +148,9 @@ export function upgradeModeOf(seed: number): Mode | undefined {
 }
 
 export function scenarioOf(seed: number, selection: Selection = {}): Scenario {
-  const scenario = drawScenario(seed, selection);
+  const drawn = drawScenario(seed, selection);
+  const evicts = seed % EVICTIONS_EVERY === 4 && drawn.workloads.length > 0 && !drawn.collections;
+  const scenario = evicts ? { ...drawn, mostSessions: 1 + (seed % 3) } : drawn;
   return selection.upgrade ? { ...scenario, isUpgrade: true } : scenario;
 }
 
@@ -157,7 +160,13 @@ function drawScenario(seed: number, { faults, workloads, mode }: Selection): Sce
   if (mode === "splits" && seed % 100 in SPLIT_SCRIPTS) return splitScriptScenario(seed, random);
   if (mode === "forks") return forkScenario(seed, random);
   if (mode === "aging")
-    return { ...agingPlanOf(seed, random, LONG_SETTINGS), ticks: LONG_TICKS, ...NO_SCHEDULE };
+    return {
+      ...agingPlanOf(seed, random, LONG_SETTINGS),
+      // The run would be too short to fill a larger table.
+      mostSessions: 8,
+      ticks: LONG_TICKS,
+      ...NO_SCHEDULE,
+    };
   if (mode === "progress") return { ...progressPlanOf(seed, random), ...NO_SCHEDULE };
   const makers = {
     raft: raftScenario,

@@ -79,7 +79,7 @@ test.each([
 });
 
 test("the call after a refusal does not go to the same node while others connect", async () => {
-  const { transport, client } = start({ endpoints: ["n3"] }, 0);
+  const { transport, client } = start({ endpoints: ["n3"], exactlyOnce: false }, 0);
   const refusal = failure(UNAVAILABLE, "PEER_UNREACHABLE", { outcome: "unknown" });
   transport.reply = (address) => (address === "n3:7420" ? refusal : FINE);
   await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "unknown" });

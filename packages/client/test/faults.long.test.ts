@@ -89,11 +89,13 @@ describe("a host that accepts connections and never answers", () => {
 });
 
 describe("a server that does not answer in time", () => {
-  test("a write times out with an unknown outcome and is not sent again", async () => {
+  test("a write without an ID times out with an unknown outcome and is not sent again", async () => {
     const node = await startNode();
     const arrived = hang(node);
     const clock = new NodeLikeClock();
-    const call = failureOf(clientOf([node.endpoint], {}, { clock }).put("k", "v"));
+    const call = failureOf(
+      clientOf([node.endpoint], { exactlyOnce: false }, { clock }).put("k", "v"),
+    );
     await arrived;
     await clock.advanceAsync(5_000);
     expect(await call).toMatchObject({
@@ -200,13 +202,13 @@ describe("a server that does not answer in time", () => {
 });
 
 describe("a connection that is cut", () => {
-  test("a write in progress has an unknown outcome and is not sent again", async () => {
+  test("a write without an ID in progress has an unknown outcome and is not sent again", async () => {
     const node = await startNode();
     node.misbehave = () => {
       node.kill();
       return new Promise(() => {});
     };
-    const client = clientOf([node.endpoint], { timeoutMs: 1_000 });
+    const client = clientOf([node.endpoint], { timeoutMs: 1_000, exactlyOnce: false });
     expect(await failureOf(client.put("k", "v"))).toMatchObject({
       code: "CLIENT_UNAVAILABLE",
       outcome: "unknown",

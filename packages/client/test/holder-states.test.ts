@@ -8,6 +8,8 @@ import { createTestServer } from "../src/testing/index.js";
 const KEY = "key";
 const ttlMs = 3_000;
 const PATIENT = { timeoutMs: 600_000 };
+/** For the tests that count or time requests, since a slow write with an ID gets a copy. */
+const NO_COPIES = { exactlyOnce: false };
 const NEVER = new AbortController().signal;
 
 function setUp(options: ClientOptions<"string", "string"> = {}, shards = 1) {
@@ -81,7 +83,7 @@ describe.each(Object.entries(HOLDERS))("%s", (_name, take) => {
   );
 
   test("does not resolve as the holder of a key that has expired and been taken", async () => {
-    const { server, client, other, network, finish } = setUp();
+    const { server, client, other, network, finish } = setUp(NO_COPIES);
     network.answersMs.push(2 * ttlMs);
     const holds = take(client, KEY, { timeoutMs: 4 * ttlMs }).then(
       (holder) => holder?.signal.aborted === false,
@@ -108,7 +110,7 @@ describe.each(Object.entries(HOLDERS))("%s", (_name, take) => {
     { shards: 1, options: { maxQueuedCalls: 100 } },
     { shards: 1, options: { maxWaitMs: 50 } },
   ])("is renewed while the program keeps its client's queue full: %o", async (given) => {
-    const limits = { maxConcurrentCalls: 12, ...given.options };
+    const limits = { maxConcurrentCalls: 12, ...NO_COPIES, ...given.options };
     const { server, clock, client, other, network, load, finish } = setUp(limits, given.shards);
     const holder = await finish(take(client, KEY));
     network.defaultMs = 150;
@@ -150,7 +152,7 @@ test.each(Object.entries(LOCKS))(
 test.each(Object.entries(LOCKS))(
   "%s leaves nothing behind if it gives up while it confirms a late answer",
   async (_name, take) => {
-    const { client, other, network, finish } = setUp();
+    const { client, other, network, finish } = setUp(NO_COPIES);
     network.requestsMs.push(ttlMs, 100);
     const taking = take(client, KEY, { timeoutMs: ttlMs + 50 });
     await finish(expect(taking).rejects.toMatchObject({ code: "CLIENT_TIMEOUT" }), ttlMs + 200);
@@ -173,7 +175,7 @@ describe.each(Object.entries(LOCKS))("%s on a link that stays slow", (_name, tak
   );
 
   test("resolves after one renewal, with a lock that has not expired", async () => {
-    const { client, network, load, finish } = setUp();
+    const { client, network, load, finish } = setUp(NO_COPIES);
     network.defaultMs = 0.35 * ttlMs;
     const taking = take(client, KEY).then((held) => [held?.signal.aborted, load.methods.length]);
     expect(await finish(taking, 2 * ttlMs)).toEqual([false, 2]);

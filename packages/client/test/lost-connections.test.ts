@@ -106,10 +106,13 @@ test.each([
   expect([await upload, network.puts]).toEqual([["done", uploadMs / 1_000], puts]);
 });
 
-test.each([{}, { retryUnknown: true }])("a write with %o gets no copy", async (options) => {
-  const { server, client, network, timed } = await start({});
-  network.era += 1;
-  const upload = timed(client.put("report", "text", options));
-  await server.advance(30_000);
-  expect([await upload, network.puts]).toEqual([["CLIENT_TIMEOUT", 30], 1]);
-});
+test.each([{}, { retryUnknown: true }])(
+  "a write without an ID, and with %o, gets no copy",
+  async (options) => {
+    const { server, client, network, timed } = await start({ exactlyOnce: false });
+    network.era += 1;
+    const upload = timed(client.put("report", "text", options));
+    await server.advance(30_000);
+    expect([await upload, network.puts]).toEqual([["CLIENT_TIMEOUT", 30], 1]);
+  },
+);

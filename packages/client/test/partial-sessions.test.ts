@@ -1,10 +1,11 @@
-/** Sessions that leave out a shard, and sessions in keyspaces that change their kind. */
+/** Opened sessions that leave out a shard, and sessions in keyspaces that change their kind. */
 import { once } from "node:events";
 import { TokenRanges } from "@titan/ring";
 import { expect, onTestFinished, test } from "vitest";
 import { TitanClient, type Transport } from "../src/index.js";
 import { createTestServer } from "../src/testing/index.js";
 import { clusterMap } from "./fakes/cluster-map.js";
+import { refuseNamedSession } from "./fakes/earlier-release.js";
 
 const [UP, DOWN] = ["{b}", "{a}"];
 
@@ -25,6 +26,7 @@ function start() {
     const connection = await server.ports.transport.connect(...args);
     const call = connection.call.bind(connection);
     connection.call = async (method, request, signal, leftMs) => {
+      refuseNamedSession(request);
       const extend = "extend" in request ? request.extend : undefined;
       if (method === "openSession") world.opened.push(extend ? `shard ${extend.shard}` : "new");
       if (extend && world.isDown) await once(signal, "abort");

@@ -40,7 +40,7 @@ test.each([
 ])(
   "putMany retries only the failed put, if that is safe ($outcome, retryUnknown: $retryUnknown)",
   async ({ outcome, retryUnknown, ...expected }) => {
-    const { node, client } = await connected();
+    const { node, client } = await connected({ exactlyOnce: false });
     node.misbehave = (method) => {
       if (method === "put" && node.count("put") === 10)
         throw titanError(Status.UNAVAILABLE, "NO_LEADER", { outcome });
@@ -51,6 +51,46 @@ test.each([
     expect({ error, puts: node.count("put") }).toMatchObject(expected);
   },
 );
+
+test("a put of a run whose answer is lost is repeated with its ID", async () => {
+  const { node, client } = await connected();
+  let answers = 0;
+  node.misbehaveAfter = (method) => {
+    if (method === "put" && (answers += 1) === 10)
+      throw titanError(Status.UNAVAILABLE, "NO_LEADER", { outcome: "unknown" });
+  };
+  await client.putMany(entries);
+  expect(node.count("put")).toBe(51);
+  const stored = await Promise.all(entries.map(({ key }) => client.getEntry(key)));
+  const revisions = stored.map((entry) => entry?.revision ?? 0);
+  expect(revisions).toEqual(revisions.toSorted((a, b) => a - b));
+});
+
+test("the puts of a run continue in an opened session if the cluster has no named ones", async () => {
+  const { node, client } = await connected();
+  node.hasNamedSessions = false;
+  await client.putMany(entries);
+  expect([await client.count(), node.count("openSession")]).toEqual([50, 1]);
+});
+
+test("the puts of a run leave a node that is silent", async () => {
+  const clock = new NodeLikeClock();
+  const { node, client } = await connected({}, { clock });
+  await client.delete("k");
+  const arrived = hang(node);
+  const run = client.putMany(entries);
+  await arrived;
+  await vi.waitUntil(() => node.count("put") === 50, 60_000);
+  node.misbehave = () => {};
+  clock.advance(1_000);
+  const hasRepeated = (): boolean => {
+    clock.advance(1);
+    return node.count("put") >= 100;
+  };
+  await vi.waitUntil(hasRepeated, { interval: 1, timeout: 60_000 });
+  await run;
+  expect(await client.count()).toBe(50);
+});
 
 test.each(["CLIENT_ABORTED", "CLIENT_CLOSED", "CLIENT_TIMEOUT"])(
   "%s ends the puts in flight with an unknown outcome",

@@ -124,6 +124,9 @@ test("reads are no longer hedged when all nodes are equally slow", async () => {
 test("exactlyOnce opens no session for a quorum keyspace, and sends a write once", async () => {
   const { server, admin, client, sent } = await start({ exactlyOnce: true });
   await admin.createKeyspace("later", { quorum: true });
+  // The node refuses the first try's write ID, which tells the client the keyspace's kind.
+  await client.keyspace("later").put("k", "v");
+  expect(sent.splice(0).map((call) => call.split(" ")[0])).toEqual(["put", "put"]);
   server.failNext({ method: "put", outcome: "applied" });
   await expect(client.keyspace("later").put("k", "v")).rejects.toMatchObject({
     outcome: "unknown",

@@ -59,7 +59,12 @@ async function runOnce(seed: number, repeatable: boolean): Promise<void> {
     return chosen.reply;
   };
   const client = new TitanClient(
-    { endpoints: ENDPOINTS, timeoutMs: TIMEOUT_MS, retry: { maxAttempts: MAX_ATTEMPTS } },
+    {
+      endpoints: ENDPOINTS,
+      timeoutMs: TIMEOUT_MS,
+      retry: { maxAttempts: MAX_ATTEMPTS },
+      exactlyOnce: false,
+    },
     { clock, random, transport },
   );
   const ended = { result: undefined as unknown };

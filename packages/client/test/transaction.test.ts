@@ -60,14 +60,14 @@ test("a cross-shard txn that is retried after a lost response returns its origin
   expect(await ended(call)).toMatchObject({ succeeded: true });
 });
 
-test("interceptors see each request, and only a commit with writes needs a session", async () => {
+test("interceptors see each request, and no call opens a session", async () => {
   const methods: string[] = [];
   const record: Interceptor = ({ method }, next) => next().finally(() => methods.push(method));
   const client = server.client({ interceptors: [record] });
   server.failNext({ method: "openSession", reason: "INTERNAL" });
   await client.transaction((tx) => tx.getMany(["a", "b"]));
   expect(methods).toEqual(["get", "get", "commit"]);
-  await expect(client.transaction(append)).rejects.toMatchObject({ outcome: "not-applied" });
+  expect(await client.transaction(append)).toBe(1);
 });
 
 test("a transaction's error names an unreachable cluster as the cause", async () => {

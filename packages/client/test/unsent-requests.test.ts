@@ -5,7 +5,8 @@ import { expect, test } from "vitest";
 import { Cleanup } from "../src/call/cleanup.js";
 import { TitanClient } from "../src/fetch/index.js";
 import { CallScope } from "../src/model/call-scope.js";
-import { Pipeline, type PipelinedCall } from "../src/transport/pipeline.js";
+import type { PipelinedCall } from "../src/model/request-size.js";
+import { Pipeline } from "../src/transport/pipeline.js";
 import { NodeLikeClock } from "./fakes/timers.js";
 
 test("a pipeline withdraws a queued request, and keeps a sent one", async () => {

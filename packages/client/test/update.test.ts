@@ -105,11 +105,15 @@ test("a value that is too large fails its own update only", async () => {
   expect(results).toMatchObject([{ value: "1" }, { reason: { code: "CLIENT_INVALID_ARGUMENT" } }]);
 });
 
-test("an update whose response is lost has an unknown outcome, and is applied only once", async () => {
+test("an update whose response is lost is applied only once, with or without a write ID", async () => {
   const { server, client } = start();
   server.failNext({ method: "compareAndSet", outcome: "applied" });
-  await expect(client.update("n", addOne)).rejects.toMatchObject({ outcome: "unknown" });
-  expect(await server.client().get("n")).toBe("1");
+  const plain = server.client({ exactlyOnce: false });
+  await expect(plain.update("n", addOne)).rejects.toMatchObject({ outcome: "unknown" });
+  expect(await client.get("n")).toBe("1");
+  server.failNext({ method: "compareAndSet", outcome: "applied" });
+  await Promise.all([client.update("n", addOne), server.advance(1_000)]);
+  expect(await client.get("n")).toBe("2");
 });
 
 test("update keeps a key's expiry, unless it sets a TTL or the key was removed in between", async () => {

@@ -14,7 +14,11 @@ test("queued calls past their deadline are not sent", async () => {
   const node = await startNode();
   const arrived = hang(node);
   const clock = new NodeLikeClock();
-  const client = clientOf([node.endpoint], { maxConcurrentCalls: 1 }, { clock });
+  const client = clientOf(
+    [node.endpoint],
+    { maxConcurrentCalls: 1, exactlyOnce: false },
+    { clock },
+  );
   const calls = ["a", "b", "c"].map((key) => failureOf(client.put(key, "v")));
   await arrived;
   await clock.advanceAsync(5_000);
@@ -34,7 +38,7 @@ test("a call that times out soon after leaving the queue does not close the shar
   const real = createGrpcTransport(options, clock);
   const connect = vi.fn((...how: Parameters<Transport["connect"]>) => real.connect(...how));
   const ports = { clock, transport: { connect } };
-  const client = clientOf([node.endpoint], { maxConcurrentCalls: 1 }, ports);
+  const client = clientOf([node.endpoint], { maxConcurrentCalls: 1, exactlyOnce: false }, ports);
   const given = new AbortController();
   const first = failureOf(client.put("a", "v", { timeoutMs: 60_000, signal: given.signal }));
   const late = failureOf(client.put("b", "v"));

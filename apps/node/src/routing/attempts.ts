@@ -10,10 +10,10 @@
  * has the split, so that the caller can plan again (`replan.ts`).
  */
 
-import { equalJitterMs, type Random } from "@titan/platform";
+import { equalJitterMs, type Random, within } from "@titan/platform";
 import { KvError, type KvErrorCode } from "../model/kv/kv-error.js";
 import { layoutOf } from "../model/map/shard-layout.js";
-import { Deadline, type RequestScope } from "../model/request-scope.js";
+import { Deadline, type RequestScope, timedOut } from "../model/request-scope.js";
 import type { Timers } from "../model/waiting.js";
 import { isDamage, isLockTimeout, isWrongShard } from "../shard/replica-errors.js";
 import type { ShardAccess } from "./shard-access.js";
@@ -35,6 +35,8 @@ export interface ShardRequest<Answer> {
   readonly kind: "write" | "read" | "stale-read";
   /** Whether a repetition is harmless: a read, or a write that the shard recognises. */
   readonly isRepeatable: boolean;
+  /** Whether it is a client's write with an ID. A leader that is only slow does not get it again. */
+  readonly hasWriteId?: boolean;
   /** Whether to give up when the first attempt times out on a lock. */
   readonly stopsAtLock?: boolean;
   /** How many client calls share this request. @default 1 */
@@ -154,7 +156,10 @@ export async function runAttempts<Answer>(
       const reserveMs = isFinal && isWrongShard(state.last) ? splitReserveMs(deadline) : 0;
       if (deadline.leftMs <= reserveMs) throw outOfTime(shard, state);
       try {
-        const answer = await request.attempt(node, deadline.scope(isFinal ? Infinity : attemptMs));
+        const isFollowed = (): boolean => routes.isFollowed(shard, node);
+        const answer = await (request.hasWriteId === true && isFollowed()
+          ? awaitWhile(clock, attemptMs, isFollowed, request.attempt(node, deadline.scope()))
+          : request.attempt(node, deadline.scope(isFinal ? Infinity : attemptMs)));
         if (kind === "write") routes.learn(shard, node);
         return answer;
       } catch (error) {
@@ -165,6 +170,20 @@ export async function runAttempts<Answer>(
   } finally {
     endWait?.();
   }
+}
+
+/** Waits for a write's attempt, and checks at each interval that this is still worthwhile. */
+async function awaitWhile<Answer>(
+  clock: Timers,
+  intervalMs: number,
+  isWorthwhile: () => boolean,
+  attempt: Promise<Answer>,
+): Promise<Answer> {
+  do {
+    const answer = await within(clock, intervalMs, attempt);
+    if (answer !== undefined) return answer;
+  } while (isWorthwhile());
+  throw timedOut("unknown");
 }
 
 /**
@@ -250,18 +269,15 @@ function recordFailure(
 function outOfTime(shard: number, { deadline, stale, last, mayBeApplied }: Progress): KvError {
   if (stale !== undefined) return stale;
   const isSplitting = last?.code === "WRONG_SHARD";
-  const timedOut = deadline.timedOut(
+  const late = deadline.timedOut(
     isSplitting
       ? `the split of shard ${shard} did not finish`
       : `no leader of shard ${shard} was found`,
   );
-  if (last === undefined) return timedOut;
+  if (last === undefined) return late;
   // `NOT_SERVING` would make SDKs drop the connection, with the other calls on it.
   const code = isSplitting ? "TIMED_OUT" : last.code === "NOT_LEADER" ? "NO_LEADER" : last.code;
-  const error = new KvError(
-    { code, message: `${timedOut.message}: ${last.message}` },
-    { cause: last },
-  );
+  const error = new KvError({ code, message: `${late.message}: ${last.message}` }, { cause: last });
   return mayBeApplied ? withUnknownOutcome(error) : error;
 }
 

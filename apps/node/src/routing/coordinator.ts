@@ -49,10 +49,11 @@ export class Coordinator {
   /**
    * Whether a shard may still apply a phase that failed with `error`. A client may send the same
    * write ID to two nodes at once and keep the first response. With a write ID, only an expired
-   * session or a reused ID therefore rules that out.
+   * session or a reused ID therefore rules that out. A session that is ahead may yet be accepted.
    */
   mayStillApply(error: KvError): boolean {
-    const isFinal = error.code === "SESSION_EXPIRED" || isReusedWriteId(error);
+    const isExpired = error.code === "SESSION_EXPIRED" && error.metadata["ahead"] === undefined;
+    const isFinal = isExpired || isReusedWriteId(error);
     return error.outcome === "unknown" || (this.writeId !== undefined && !isFinal);
   }
 }

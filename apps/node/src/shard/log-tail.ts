@@ -10,6 +10,7 @@ const POLL_MS = 20;
 interface Waiter {
   readonly term: number;
   readonly lastIndex: number;
+  readonly whileLeading: boolean;
   readonly resolve: () => void;
 }
 
@@ -37,11 +38,15 @@ export class LogTail {
     return this.#appliedTerm !== group.term;
   }
 
-  /** Resolves when every entry proposed here so far in `term` has been applied, or never will be. */
-  decided(term: number): Promise<void> {
+  /**
+   * Resolves when every entry proposed here so far in `term` has been applied, or never will be.
+   * @param whileLeading resolves also when this replica no longer leads
+   */
+  decided(term: number, whileLeading = false): Promise<void> {
     return new Promise((resolve) => {
       if (this.#waiters.size === 0) this.#clock.schedule(POLL_MS, () => this.#poll());
-      this.#waiters.add({ term, lastIndex: this.#group.status().lastIndex, resolve });
+      const { lastIndex } = this.#group.status();
+      this.#waiters.add({ term, lastIndex, whileLeading, resolve });
     });
   }
 
@@ -52,7 +57,8 @@ export class LogTail {
       // The index proves nothing in a later term: this log may have been truncated, while another node
       // still has the entry and can commit it.
       const isApplied = term === waiter.term && appliedIndex >= waiter.lastIndex;
-      if (state === "running" && !isApplied && appliedTerm <= waiter.term) continue;
+      const isOver = isApplied || (waiter.whileLeading && this.#group.role !== "leader");
+      if (state === "running" && !isOver && appliedTerm <= waiter.term) continue;
       this.#waiters.delete(waiter);
       waiter.resolve();
     }

@@ -11,10 +11,11 @@
 
 import type { ApplyResults, Command, OnDiskStateMachine, TakenSnapshot } from "@titan/raft";
 import { toStoreKey } from "../model/kv/keyspace.js";
-import type { KvError } from "../model/kv/kv-error.js";
+import { KvError } from "../model/kv/kv-error.js";
 import { waitFor } from "../model/waiting.js";
 import { hasTrait, isUnseal, keysNamedBy } from "./commands/command-codec.js";
 import { CommandRunner } from "./commands/command-runner.js";
+import type { WriteId } from "./commands/definition.js";
 import { isMarkResult } from "./commands/mark.js";
 import { SessionTable } from "./commands/session-table.js";
 import { MarkedViews } from "./cut/marked-views.js";
@@ -223,6 +224,17 @@ export class ShardMachine implements OnDiskStateMachine {
   /** The number of internal records in the store. */
   get ownRecords(): number {
     return 1 + this.#sessions.records + (this.#lifecycle.opened?.state.ownRecords ?? 0);
+  }
+
+  /** The stored answer to a write that has been applied, if this replica can read it. */
+  answerTo(writeId: WriteId): Uint8Array | undefined {
+    try {
+      return this.#lifecycle.opened?.runner.answerTo(writeId);
+    } catch (error) {
+      // Applying the repetition meets the same damage, and deals with it.
+      if (error instanceof KvError || isStoreError(error)) return undefined;
+      throw error;
+    }
   }
 
   /** The applied changes after `from`. @throws storage errors */

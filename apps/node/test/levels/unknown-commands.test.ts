@@ -39,7 +39,8 @@ test.each([
   ["a command of kind 99", withByte(encoded(PUT), KIND_AT, 99)],
   // It might be of a kind that accepts any generation.
   ["a command of kind 98", withByte(encoded(PUT, 5), KIND_AT, 98)],
-  ["8 is no flag", withByte(encoded(PUT), FLAGS_AT, 8)],
+  ["16 is no flag", withByte(encoded(PUT), FLAGS_AT, 16)],
+  ["9 is no flag", withByte(encoded(PUT), FLAGS_AT, 9)],
   ["a comparison of type 99", withByte(encoded(TXN), COMPARISON_AT, 99)],
   ["an unknown operator", withByte(encoded(TXN), OPERATOR_AT, 99)],
   ["a step of type 99", withByte(encoded(TXN), STEP_AT, 99)],

@@ -54,7 +54,7 @@ export function withUpgradedCluster(
     const { nodes } = cluster;
     const levels = () => nodes.map(({ id }) => storedLevel(join(directory, id)));
     const options = { endpoints: nodes.map(({ address }) => address), timeoutMs: 120_000 };
-    await using client = new TitanClient({ ...options, exactlyOnce: true });
+    await using client = new TitanClient(options);
     await using oldClient = new sdk.TitanClient({ ...options, exactlyOnce: true });
     await using plainClient = new sdk.TitanClient(options);
     try {

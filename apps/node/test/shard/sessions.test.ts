@@ -3,11 +3,8 @@ import { decodeResult } from "../../src/shard/commands/command-codec.js";
 import type { WriteId } from "../../src/shard/commands/definition.js";
 import type { ShardWrite } from "../../src/shard/commands/key-writes.js";
 import { withStamp } from "../../src/shard/commands/session-id.js";
-import {
-  MAX_ANSWER_BYTES,
-  MAX_SESSIONS,
-  MAX_UNCONFIRMED,
-} from "../../src/shard/commands/session-table.js";
+import { MAX_SESSIONS, MAX_UNCONFIRMED } from "../../src/shard/commands/session-table.js";
+import { MAX_ANSWER_BYTES } from "../../src/shard/commands/session-verdict.js";
 import { MachineFixture } from "../support/shard-machine.js";
 
 const SESSION = Buffer.from("s1");

@@ -159,7 +159,7 @@ const keyspaces: Turnover = (client, plan) => async (sdk) => {
 
 /** Each round connects a new client with a session, and closes it. */
 const clients: Turnover = (client, plan) => async () => {
-  const visitor = new SimClient(client.cluster, "visitor", { exactlyOnce: true });
+  const visitor = new SimClient(client.cluster, "visitor");
   visitor.run(async () => {
     await visitor.retryUntilOk("visit", (sdk) => sdk.put("visited", valueOf(visitor, plan)));
     await visitor.close();

@@ -25,6 +25,11 @@ export interface ClusterPlan {
   readonly isUpgrade: boolean;
   /** Whether the run lasts for simulated hours, to expose clock drift and slow leaks. */
   readonly isLong: boolean;
+  /**
+   * Set if shards remember only this many named sessions, so that they keep evicting them. The workloads'
+   * clients then have write IDs and wrong clocks.
+   */
+  readonly mostSessions?: number;
   /** Set if the workloads use a quorum keyspace. */
   readonly quorum?: {
     readonly sloppy: boolean;

@@ -64,6 +64,8 @@ export function loadRelease(path: string, mode = ""): Release {
   if (!Object.hasOwn(release, "partsOf")) return release;
   watchWrites(release);
   shortenHistories(release);
+  // Release 0.8.0 has no such sessions.
+  if (Object.hasOwn(release, "NamedSessions")) shrinkSessionTables(release);
   watchVerdicts(release);
   stallRequests(release);
   delayBarriers(release);
@@ -198,6 +200,14 @@ function shortenHistories({ ChangeHistory }: Release): void {
     add.apply(this, change);
     while (this.size.changes > currentNode().cluster.maxHistoryChanges) this.dropOldest();
   };
+}
+
+function shrinkSessionTables({ NamedSessions }: Release): void {
+  const { prototype } = NamedSessions;
+  const { capacity } = prototype;
+  Object.defineProperty(prototype, "capacity", {
+    get: () => currentNode().cluster.scenario.mostSessions ?? capacity,
+  });
 }
 
 function stateOf(node: SimNode, group: number): Checkout.ShardState | undefined {

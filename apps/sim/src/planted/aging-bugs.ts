@@ -18,9 +18,9 @@ export const AGING_BUGS: readonly PlantedBug[] = inPart("aging", [
     wasReal: true,
   },
   {
-    name: "closed-session-stays-in-the-store",
-    file: "apps/node/src/shard/commands/maintenance-commands.ts",
-    before: "sessions.close(state, sessionId);",
+    name: "forgotten-session-stays-in-the-store",
+    file: "apps/node/src/shard/commands/named-sessions.ts",
+    before: "state.removeRecord(session.key);",
     after: "",
     appliesTo: ({ aging }) => aging?.turnovers.includes("clients") === true,
   },

@@ -65,7 +65,7 @@ export const SPLIT_BUGS: readonly PlantedBug[] = inPart("splits", [
     name: "child-does-not-inherit-sessions",
     file: `${SHARD}/split/adopt-clone.ts`,
     before: "new TransactionRecords(",
-    after: `for (const key of db.keysSync({ prefix: Uint8Array.of(0, 0, 2) })) removeRecord(key);
+    after: `for (const key of db.keysSync({ prefix: Uint8Array.of(0, 0, 12) })) removeRecord(key);
       new TransactionRecords(`,
     appliesTo: script(91),
   },

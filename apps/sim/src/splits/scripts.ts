@@ -50,7 +50,7 @@ async function retryAfterSplit(stage: Stage): Promise<void> {
   const { cluster } = stage;
   const { network } = cluster.world;
   const tags = tagsOfRanges(cluster, 4);
-  const client = new SimClient(cluster, "c1", { exactlyOnce: true });
+  const client = new SimClient(cluster, "c1");
   const write = (round: string): void => {
     const expect = (what: string, call: (sdk: TitanClient) => Promise<boolean>): void =>
       client.run(async () => {
@@ -115,7 +115,7 @@ async function decideAcrossSplit(stage: Stage): Promise<void> {
   };
   const [first = "", , , last = ""] = tagsOfRanges(cluster, 4);
   // A decision is repeated only if it has a write ID.
-  const options = { endpoints: [coordinator.address], discovery: false, exactlyOnce: true };
+  const options = { endpoints: [coordinator.address], discovery: false };
   const client = new SimClient(cluster, "c1", options);
   await runClient(client, async () => {
     const result = await client.call("create", (sdk) => createAll(sdk, [first, last]));

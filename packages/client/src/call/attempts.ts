@@ -25,10 +25,16 @@ import { ConnectFailure, type EndpointPool, type Route } from "../routing/endpoi
 import type { LeaderRoutes } from "../routing/leader-routes.js";
 import { classifyFailure, type RetryPolicy, toClientError } from "../transport/failure-mapping.js";
 import type { RetryBudget } from "./backoff.js";
+import { isOfEarlierRelease } from "./named-sessions.js";
 
 /** A server counts as silent after this time or this share of the timeout, whichever is less. */
 const SILENT_MS = 500;
 const SILENT_SHARE = 0.25;
+/**
+ * Nothing shows how far an upload has come, and a probe waits behind it. So its bytes count as moving for
+ * a second per this many, which suffices at 256 kbit/s.
+ */
+const UPLOAD_BYTES_PER_SECOND = 32 * 1024;
 /** A delay shorter than this may be a mere pause of the server, such as a garbage collection. */
 export const BRIEF_SILENCE_MS = 250;
 /** A node that has not been heard for this long is probed before it gets a call. */
@@ -90,6 +96,8 @@ export function staleReadOf({
 }
 
 export class Attempts {
+  /** Whether the write's ID is in a named session. */
+  isNamed = false;
   readonly #context: CallContext;
   #scope: CallScope;
   readonly #policy: RetryPolicy;
@@ -99,7 +107,9 @@ export class Attempts {
   #uncounted = 0;
   #last: ClientError | undefined;
   #uncertain = false;
-  /** The number of parallel tries of a write through a load balancer that may have been applied. */
+  /** Whether a try has failed without a node's answer, and so may yet arrive. */
+  #hasLostTry = false;
+  /** The number of parallel tries of a write that may have been applied. */
   #copies = 0;
   #prefers: string | undefined;
   #sentAtMs = 0;
@@ -169,6 +179,11 @@ export class Attempts {
     link.asked(this.#sentAtMs);
   }
 
+  /** Counts a write with an ID that is sent on a route, or with negative `bytes`, that has ended. */
+  uploads({ link }: Route, bytes: number): void {
+    link.uploadBytes += bytes;
+  }
+
   /** Resets the count of tries and the last error, after the call has made progress. */
   restart(): void {
     this.#count = 0;
@@ -210,7 +225,7 @@ export class Attempts {
       else context.routes.turnedAway(this.#destination.key);
       if (this.#destination.target === undefined) context.routes.refused(route);
     }
-    const outcome = this.#outcomeWith(verdict.outcome);
+    const outcome = this.#outcomeAfter(error, verdict.outcome);
     this.#last = toClientError(error, { ...verdict, outcome }, { endpoint, attempts: this.#count });
     const isThrottled = this.#last.reason === "RATE_LIMITED";
     if (isThrottled && context.retry.countsRateLimited === false) this.#uncounted += 1;
@@ -266,12 +281,27 @@ export class Attempts {
     const isOnlyEndpoint = pool.besides(route.link.endpoint.address) === undefined;
     const problem = `no response for ${Math.round(silentMs)} ms`;
     if (isOnlyEndpoint && this.#dropUnlessBusy(route, problem)) return false;
-    if (!budget.take()) return false;
-    // The current try may still be applied, whatever becomes of the next one.
-    if (route.link.isBalanced) this.#copies += Number(this.#policy.writes);
-    else this.#uncertain ||= this.#policy.writes;
+    if (this.#mayBeUploading(route) || !budget.take()) return false;
+    // Either try may be applied, until both have been refused.
+    this.#copies += Number(this.#policy.writes);
     if (isOnlyEndpoint) this.#dropConnection(route, problem);
     this.#hasLeft = true;
+    return true;
+  }
+
+  /**
+   * Whether this write may still be on its way, so that a copy would only compete with it for the link.
+   * Only the other nodes can then tell that its node has failed, so one of them is asked.
+   */
+  #mayBeUploading({ link }: Route): boolean {
+    const { clock, routes } = this.#context;
+    const allowedMs = 1_000 * Math.floor(link.uploadBytes / UPLOAD_BYTES_PER_SECOND);
+    const sinceMs = link.isBalanced ? this.#sentAtMs : Math.max(this.#sentAtMs, link.heardAtMs);
+    const waitedMs = clock.monotonicMs() - sinceMs;
+    if (!this.#policy.writes || waitedMs >= allowedMs || routes.health.hasFailed(link))
+      return false;
+    if (!link.isBalanced) routes.health.askAbout(link);
+    this.#scope.checkWithin(SILENT_MS);
     return true;
   }
 
@@ -319,7 +349,7 @@ export class Attempts {
     if (overdueInMs > 0) scope.checkWithin(overdueInMs);
     if (overdueInMs > 0 || isUp) return false;
     if (this.#count >= this.#maxAttempts || !this.#context.budget.take()) return false;
-    this.#uncertain ||= this.#policy.writes;
+    this.#copies += Number(this.#policy.writes);
     return true;
   }
 
@@ -378,7 +408,9 @@ export class Attempts {
     const { besides = [] } = this.#destination;
     const silent = this.#lastEndpoint === undefined ? besides : [...besides, this.#lastEndpoint];
     const destination = { ...this.#destination, besides: silent };
-    return new Attempts(this.#context, scope, this.#policy, destination);
+    const others = new Attempts(this.#context, scope, this.#policy, destination);
+    others.isNamed = this.isNamed;
+    return others;
   }
 
   /**
@@ -526,6 +558,14 @@ export class Attempts {
     } catch {
       throw this.ended("pausing");
     }
+  }
+
+  #outcomeAfter(failure: RpcFailure, outcome: Outcome): Outcome {
+    this.#hasLostTry ||= outcome === "unknown" && failure.info === undefined;
+    if (!this.isNamed || !isOfEarlierRelease(failure)) return this.#outcomeWith(outcome);
+    // While such a node serves, no node applies the write, whatever the answers have said.
+    this.#uncertain = this.#hasLostTry;
+    return this.#outcomeWith("not-applied");
   }
 
   #outcomeWith(outcome: Outcome): Outcome {

@@ -9,6 +9,7 @@ import { type CallScope, takesScopes } from "../model/call-scope.js";
 import { isClientError, withOutcome } from "../model/errors.js";
 import type { Answered } from "../model/interceptors.js";
 import type { Clock, Connection } from "../model/ports.js";
+import { bytesOfWrite } from "../model/request-size.js";
 import type { Attempts } from "./attempts.js";
 import type { CLEANUP, CleanupOptions } from "./cleanup.js";
 
@@ -32,6 +33,8 @@ export class Sending<M extends Method> {
   /** Sends the call until it is answered, or must not or cannot be sent again. */
   async send(): Promise<Result<M>> {
     const { request, scope, attempts } = this;
+    const hasId = "writeId" in request && request.writeId !== undefined;
+    const bytes = hasId ? bytesOfWrite(this.method, request) : 0;
     let hedge: Promise<void> | undefined;
     if (attempts.mayOverlap || attempts.isQuorum) {
       scope.onSlow = () => {
@@ -42,11 +45,14 @@ export class Sending<M extends Method> {
       for (;;) {
         const routing = attempts.route();
         const route = isThenable(routing) ? await routing : routing;
+        attempts.uploads(route, bytes);
         try {
           const answer = await this.#sendOver(route.connection, request);
+          attempts.uploads(route, -bytes);
           attempts.succeeded(route);
           return { answer, endpoint: route.link.endpoint.address, attempts: attempts.tries };
         } catch (error) {
+          attempts.uploads(route, -bytes);
           await attempts.recover(error, route);
         }
       }

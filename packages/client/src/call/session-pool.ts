@@ -1,6 +1,6 @@
 /**
- * Assigns write IDs for transactions and `exactlyOnce`. A write ID consists of a *session*, which the
- * client opens on the cluster, and a sequence number. The cluster uses it to deduplicate retries.
+ * Assigns write IDs in sessions that the cluster has opened for the client. A write ID consists of a
+ * session and a sequence number. `sessions.ts` says which clients use these sessions.
  *
  * A session has a sliding *window* of `WINDOW` sequence numbers that starts at its oldest unfinished
  * write. One slow write can therefore fill it, and the pool then opens another session.

@@ -15,7 +15,8 @@ test("empty options give the documented defaults", () => {
     keepaliveMs: 10_000,
     pipelining: true,
     discovery: true,
-    exactlyOnce: false,
+    exactlyOnce: true,
+    sessionsAreOptional: true,
     retry: {
       maxAttempts: Number.POSITIVE_INFINITY,
       baseDelayMs: 25,

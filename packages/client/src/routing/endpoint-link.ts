@@ -84,6 +84,8 @@ export class EndpointLink {
   retryAtMs = Number.NEGATIVE_INFINITY;
   /** When a server was last heard to answer on this link, in monotonic milliseconds. */
   heardAtMs = Number.NEGATIVE_INFINITY;
+  /** The size of the writes with an ID that wait for their answers. */
+  uploadBytes = 0;
   /** The node's health as `NodeHealth` has determined it, and when it last found the node fit. */
   health: Health = "fit";
   checkedAtMs = Number.NEGATIVE_INFINITY;

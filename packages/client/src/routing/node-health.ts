@@ -22,6 +22,7 @@ const LATE_MS = 200;
 const LATE_FACTOR = 3;
 /** While calls are made, the nodes that are not fit are probed at this interval. */
 const RECHECK_MS = 1_000;
+const ASK_INTERVAL_MS = 400;
 /** How long calls wait for a connection that replaces the last fit one. */
 const STAND_IN_MS = 500;
 /** The other nodes may be unreachable from here, so refusals make calls wait at most this often. */
@@ -51,6 +52,7 @@ export class NodeHealth {
   #replacement: { readonly link: EndpointLink; readonly ended: Promise<void> } | undefined;
   #replaceAtMs = Number.NEGATIVE_INFINITY;
   #recheckAtMs = Number.NEGATIVE_INFINITY;
+  #askAtMs = Number.NEGATIVE_INFINITY;
   #probeMs = 0;
   /**
    * The addresses of the failed nodes, according to the latest report from the cluster's majority
@@ -123,6 +125,23 @@ export class NodeHealth {
     // Without health reports, no later probe would clear the mark that a late one has left.
     if (!this.isReported) this.#mark(link, "fit");
     return true;
+  }
+
+  /** Whether the cluster, or the node itself, has reported that it has failed. */
+  hasFailed({ endpoint, health }: EndpointLink): boolean {
+    return health === "cut-off" || this.#failed.includes(endpoint.address);
+  }
+
+  /** Asks another node for a report, unless one was asked a moment ago. */
+  askAbout(link: EndpointLink): void {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs < this.#askAtMs) return;
+    this.#askAtMs = nowMs + ASK_INTERVAL_MS;
+    const others = this.#pool.all().filter((route) => route.link !== link);
+    const idle = others.find((route) => route.link.uploadBytes === 0) ?? others[0];
+    // A new connection begins with a report.
+    if (idle === undefined) this.#pool.connectAll(link);
+    else this.#probe(idle);
   }
 
   get hasFailedNodes(): boolean {
@@ -224,10 +243,10 @@ export class NodeHealth {
   }
 
   #mark(link: EndpointLink, health: Health): void {
-    const hasFailed = link.health === "fit" && health !== "fit";
+    const isNews = link.health === "fit" && health !== "fit";
     link.health = health;
     if (health === "fit") link.checkedAtMs = this.#clock.monotonicMs();
-    if (!hasFailed) return;
+    if (!isNews) return;
     if (this.#pool.hasFitRoute) {
       this.onUnfit(link);
       return;

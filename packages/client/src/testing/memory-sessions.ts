@@ -1,11 +1,15 @@
 /** The sessions of all shards. A write that is sent again happens once, and gets the same answer. */
 import { isDeepStrictEqual } from "node:util";
 import type { WriteId } from "@titan/proto";
+import { NAMED_ID_BYTES, NAMED_WINDOW, STAMP_BYTES } from "../call/named-sessions.js";
 import { WINDOW } from "../call/session-pool.js";
 import { toLatin1 } from "../model/keys.js";
 import { invalidField, Refusal } from "./refusal.js";
 
+const MAX_NAMED_SESSIONS = 16_384;
+
 interface Session {
+  readonly window: number;
   readonly idleTimeoutMs: number;
   usedAtMs: number;
   acknowledgedBelow: number;
@@ -22,14 +26,17 @@ interface Write {
 export class MemorySessions {
   readonly #nowMs: () => number;
   readonly #sessions = new Map<string, Session>();
+  /** The stamps of the sessions that clients have named, the oldest session first. */
+  readonly #named = new Map<string, number>();
+  #forgottenStamp = 0;
   #request: unknown;
 
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs;
   }
 
-  open(sessionId: Uint8Array, idleTimeoutMs: number): void {
-    const session = { idleTimeoutMs, usedAtMs: this.#nowMs(), acknowledgedBelow: 0 };
+  open(sessionId: Uint8Array, idleTimeoutMs: number, window: number = WINDOW): void {
+    const session = { window, idleTimeoutMs, usedAtMs: this.#nowMs(), acknowledgedBelow: 0 };
     this.#sessions.set(toLatin1(sessionId), { ...session, writes: new Map() });
   }
 
@@ -39,6 +46,7 @@ export class MemorySessions {
 
   clear(): void {
     this.#sessions.clear();
+    this.#named.clear();
   }
 
   /**
@@ -71,8 +79,8 @@ export class MemorySessions {
       const message = "the result of this write was already acknowledged and discarded";
       throw new Refusal("ALREADY_ANSWERED", message, {}, "unknown");
     }
-    if (sequence >= Math.max(1, session.acknowledgedBelow) + WINDOW) {
-      const message = `more than ${WINDOW} writes of the session are unacknowledged`;
+    if (sequence >= Math.max(1, session.acknowledgedBelow) + session.window) {
+      const message = `more than ${session.window} writes of the session are unacknowledged`;
       throw new Refusal("OVERLOADED", message);
     }
     session.writes.set(sequence, known);
@@ -85,8 +93,27 @@ export class MemorySessions {
     return replay(known, shard) as Result;
   }
 
-  #use({ sessionId, acknowledgedBelow }: WriteId): Session {
+  /** Unlike a node, it accepts any stamp above the forgotten ones, since tests set their own clocks. */
+  #openNamed(name: string, sessionId: Uint8Array): void {
+    const stamp = Buffer.from(sessionId).readUIntBE(0, STAMP_BYTES);
+    if (stamp <= this.#forgottenStamp) {
+      const message = "the session is too old: this write was not applied";
+      throw new Refusal("SESSION_EXPIRED", message, { stamp: String(this.#forgottenStamp + 1) });
+    }
+    for (const [oldest, itsStamp] of this.#named) {
+      if (this.#named.size < MAX_NAMED_SESSIONS) break;
+      this.#forgottenStamp = Math.max(this.#forgottenStamp, itsStamp);
+      this.#named.delete(oldest);
+      this.#sessions.delete(oldest);
+    }
+    this.#named.set(name, stamp);
+    this.open(sessionId, Number.POSITIVE_INFINITY, NAMED_WINDOW);
+  }
+
+  #use({ sessionId, acknowledgedBelow, reserve }: WriteId): Session {
     const name = toLatin1(sessionId);
+    const isNamed = sessionId.length === NAMED_ID_BYTES && reserve !== true;
+    if (isNamed && !this.#sessions.has(name)) this.#openNamed(name, sessionId);
     const session = this.#sessions.get(name);
     if (session === undefined || session.usedAtMs + session.idleTimeoutMs <= this.#nowMs()) {
       this.#sessions.delete(name);
@@ -94,7 +121,8 @@ export class MemorySessions {
       throw new Refusal("SESSION_EXPIRED", message);
     }
     session.usedAtMs = this.#nowMs();
-    session.acknowledgedBelow = Math.max(session.acknowledgedBelow, acknowledgedBelow);
+    if (acknowledgedBelow <= session.acknowledgedBelow) return session;
+    session.acknowledgedBelow = acknowledgedBelow;
     for (const sequence of session.writes.keys()) {
       if (sequence < session.acknowledgedBelow) session.writes.delete(sequence);
     }

@@ -45,17 +45,12 @@ import {
   RpcFailure,
   type Transport,
 } from "../model/ports.js";
+import type { PipelinedCall } from "../model/request-size.js";
 import { ConnectionCredentials, Credentials, isUnauthenticated } from "./credentials.js";
 import { connectionLost, STATUS } from "./failure-mapping.js";
 import { toRpcFailure } from "./grpc-failure.js";
 import { adaptToLink, keepAliveWhileDraining, ProcessHold } from "./grpc-internals.js";
-import {
-  AnswerTooLarge,
-  Pipeline,
-  type PipelineDeps,
-  type PipelinedCall,
-  suitsPipeline,
-} from "./pipeline.js";
+import { AnswerTooLarge, Pipeline, type PipelineDeps, suitsPipeline } from "./pipeline.js";
 import { Uploads } from "./uploads.js";
 import { WatchStream } from "./watch-stream.js";
 

@@ -210,7 +210,7 @@ describe("an injected failure", () => {
       retryAfterMs: 5_000,
     });
     server.failNext({ reason: "TIMED_OUT", outcome: "applied" });
-    const late = await failureOf(client.put("k", "1"));
+    const late = await failureOf(server.client({ exactlyOnce: false }).put("k", "1"));
     expect(late).toMatchObject({ code: "CLIENT_TIMEOUT", outcome: "unknown" });
     expect(await client.get("k")).toBe("1");
   });

@@ -13,7 +13,7 @@ export const client: Part = async (stage) => {
   await titan.loadKeys();
   const stores = new Map<string, Store>([
     ["Titan", await titan.connect()],
-    ["exactlyOnce", await titan.connect({ exactlyOnce: true })],
+    ["Without write IDs", await titan.connect({ exactlyOnce: false })],
     ["Not pipelined", await titan.connect({ pipelining: false })],
   ]);
   const etcd = await Etcd.start(stage);

@@ -128,7 +128,11 @@ export interface ReadOptions {
  * seen the id with another request refuses it with FIELD_INVALID and the metadata `field: write_id`.
  */
 export interface WriteId {
-  /** The opaque id that OpenSession gave. */
+  /**
+   * The opaque id that OpenSession gave. Or 15 bytes of the client's choice, which need no OpenSession: its time in ms since
+   * the Unix epoch (6 bytes, big-endian), and 9 random ones. Use those for a minute, and only if no request can be duplicated
+   * on its way. After SESSION_EXPIRED, take the time from its metadata `stamp`; if it has none, open a session.
+   */
   sessionId: Uint8Array;
   /** Grows by one with each new write of the session; a retry repeats it. The first is 1. */
   sequence: number;
