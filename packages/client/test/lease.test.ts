@@ -178,6 +178,18 @@ describe("a lease", () => {
     expect(lease.signal.aborted).toBe(true);
   });
 
+  test("ends if a key expires in a suspension while its first put is answered late", async () => {
+    const put = store.calls.put.bind(store.calls);
+    store.calls.put = async (...args) => {
+      const written = await put(...args);
+      store.clock.advance(0.7 * TTL_MS);
+      store.sleep(10 * TTL_MS);
+      return written;
+    };
+    await lease.put("a", "1");
+    expect(lease.signal.aborted).toBe(true);
+  });
+
   test("renews each key only one extra time when the wall clock jumps forward", async () => {
     const keys = Array.from({ length: 100 }, (_, n) => `${n}`);
     for (const key of keys) {

@@ -279,7 +279,9 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
     const leftMs = Math.floor((options?.timeoutMs ?? timeoutMs) - elapsedMs());
     if (leftMs > 0) await this.#renew(leased, leftMs, options?.signal).catch(nothing);
     if (leased.asked !== undefined) return;
-    if (elapsedMs() >= this.ttlMs * TRUSTED_SHARE) return this.#end(NOT_RENEWED);
+    const trustedMs = this.ttlMs * TRUSTED_SHARE;
+    if (elapsedMs() >= trustedMs || hasPassedByWall(clock, asked, trustedMs))
+      return this.#end(NOT_RENEWED);
     leased.asked = asked;
     this.#armEnd();
     this.#renewIn(leased, 0);
