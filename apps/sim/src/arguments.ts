@@ -14,6 +14,7 @@ export const HELP = `Runs whole clusters under faults, in virtual time. See docs
   pnpm sim --minutes M      run random seeds for M minutes; with --seeds, a time limit
   pnpm sim --hot-key        measure several clients that change one key
   pnpm sim --founding       create clusters under faults, with the seeds of --seeds or --minutes
+  pnpm sim --restores       kill a restore, or write beside it, at each of its calls
   pnpm sim --planted        search for every planted bug and print a table; --minutes limits each
   pnpm sim --scale 100x1024 measure the upkeep of so many nodes and shards; or a list of sizes
   pnpm sim --round-trips    count the round trips of everyday calls
@@ -79,6 +80,7 @@ const OPTIONS = {
   twice: SWITCH,
   "hot-key": SWITCH,
   founding: SWITCH,
+  restores: SWITCH,
   "keep-going": SWITCH,
   coverage: SWITCH,
   help: SWITCH,
@@ -95,10 +97,14 @@ export function parseArguments(args: string[]) {
     throw new Error(`--minutes must be a positive number, not "${minutes}"`);
   }
   const needsSeeds =
-    !values.planted && !values["round-trips"] && !values["hot-key"] && !values.help;
+    !values.planted &&
+    !values["round-trips"] &&
+    !values["hot-key"] &&
+    !values.restores &&
+    !values.help;
   if ((seeds ?? minutes ?? values.scale) === undefined && needsSeeds) {
     throw new Error(
-      "specify one of --seed, --seeds, --minutes, --planted, --scale, --hot-key or --round-trips",
+      "specify one of --seed, --seeds, --minutes, --planted, --scale, --hot-key, --restores or --round-trips",
     );
   }
   if (values.compare === undefined && (values.build ?? values.kind) !== undefined)

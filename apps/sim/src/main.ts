@@ -6,6 +6,7 @@ import { commandOf, describe, explain } from "./explain.js";
 import { checkFoundings } from "./founding-run.js";
 import { measureHotKey } from "./hot-key-run.js";
 import { huntPlantedBugs } from "./planted/hunt.js";
+import { interruptRestores } from "./recovery/interrupted-restores.js";
 import { printRoundTrips } from "./round-trips/measure.js";
 import { Runner, startsOnLastRelease } from "./runner.js";
 import { measureSizes } from "./scale/report.js";
@@ -113,6 +114,7 @@ async function main(args: Arguments): Promise<boolean> {
     const seeds = jobsOf(args).map(({ seed }) => seed);
     return checkFoundings(await bundleCheckout(args.bug), seeds);
   }
+  if (args.restores) return interruptRestores(await bundleCheckout());
   return runSeeds(args, await bundleCheckout(args.bug));
 }
 

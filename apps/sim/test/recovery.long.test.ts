@@ -16,3 +16,19 @@ test("one simulation of each disaster scenario passes, and gives the same trace 
     expect(output).toMatch(new RegExp(`^ +[1-9]\\d* {2}checked: ${what}$`, "m"));
   }
 });
+
+test("a restore that is killed at any call leaves closed keyspaces, and loses no write beside it", async () => {
+  const { code, output } = await sim("--restores");
+  expect(code, output).toBe(0);
+  const rows = output.match(/^\{.*/gm)?.map((line) => JSON.parse(line) as Record<string, number>);
+  expect(rows).toHaveLength(3);
+  for (const row of rows ?? []) {
+    for (const ending of [
+      "resumed",
+      "abandoned",
+      "put ok, restore refused",
+      "put refused, restore ok",
+    ])
+      expect(row[ending], ending).toBeGreaterThan(5);
+  }
+});

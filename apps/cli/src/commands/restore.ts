@@ -29,6 +29,7 @@ interface RestoreFlags extends TransferFlags {
   readonly bypassCollections?: true;
   readonly dryRun?: true;
   readonly acceptInDoubt?: true;
+  readonly acceptPartial?: true;
 }
 
 /** A dry run names this many keys for each kind of change. */
@@ -58,6 +59,7 @@ export function registerRestore(program: CliCommand): void {
     .option("--min-token <number>", "new fencing tokens exceed this one", parseToken)
     .option("--no-space-check", "only warn if the estimated size exceeds the free disk space")
     .option("--accept-in-doubt", "restore a --stale backup that lists transactions in doubt")
+    .option("--accept-partial", "restore a backup that was made during an unfinished restore")
     .option("--resume", "continue an interrupted restore")
     .option("--follow", "keep a standby cluster up to date with a continuous backup")
     .examples(RESTORE_HELP);
@@ -113,6 +115,7 @@ async function runRestore(context: CommandContext, paths: string[], flags: Resto
     ...(await transferOptions(flags, context)),
     ...moment,
     bypassCollections: flags.bypassCollections,
+    acceptPartial: flags.acceptPartial,
     ...({ ttl, minToken, spaceCheck, into, force, dryRun, existing, acceptInDoubt } as const),
     onMoment: async (chosen: string) => {
       restoredAt = chosen;

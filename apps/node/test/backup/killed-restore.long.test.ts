@@ -111,6 +111,117 @@ test("a restore that is killed at any call has either created nothing, or closed
   await expectRestored();
 });
 
+/** A client whose restore lets `write` run just before the first call of a method. */
+function racing(before: string, write: () => Promise<unknown>): TitanClient {
+  let written: Promise<unknown> | undefined;
+  return new TitanClient({
+    endpoints: [cluster.endpoint("n1")],
+    timeoutMs: 60_000,
+    interceptors: [
+      async ({ method }, next) => {
+        if (method === before) await (written ??= write());
+        return next();
+      },
+    ],
+  });
+}
+
+test.each([
+  ["default", {}],
+  ["carts", {}],
+  ["default", { keyspaces: ["shop"], into: "default" }],
+])("a put just before %s closes makes a restore with %j refuse", async (name, options) => {
+  await empty();
+  await client.admin.createKeyspace("carts", { quorum: {} });
+  await using operator = racing("createKeyspace", () => client.keyspace(name).put("b", "new"));
+  await expect(restore(operator, path, options)).rejects.toMatchObject({
+    code: "BACKUP_NOT_EMPTY",
+    outcome: "not-applied",
+  });
+  for (const one of clients)
+    expect(await one.keyspace(name).getMany(KEYS)).toEqual([undefined, "new", undefined]);
+  expect(await client.admin.listKeyspaces()).toHaveLength(2);
+});
+
+test("a resumed restore refuses a put that came just before the keyspaces closed", async () => {
+  await empty();
+  let isClosed = false;
+  await using killed = new TitanClient({
+    endpoints: [cluster.endpoint("n1")],
+    timeoutMs: 60_000,
+    interceptors: [
+      async ({ method }, next) => {
+        if (isClosed) throw new Error("killed");
+        isClosed = method === "createKeyspace";
+        if (isClosed) await client.put("b", "new");
+        return next();
+      },
+    ],
+  });
+  await expect(restore(killed, path)).rejects.toThrow();
+  await expect(client.get("b")).rejects.toMatchObject(REFUSAL);
+  await expect(restore(client, path, { resume: true })).rejects.toThrow("was given keys");
+  expect(await client.getMany(KEYS)).toEqual([undefined, "new", undefined]);
+});
+
+test("a restore of a prefix keeps what an application writes after the check", async () => {
+  await empty();
+  await using operator = racing("writeStep", async () => {
+    for (const name of KEYSPACES) await client.keyspace(name).put("b", "new");
+  });
+  await restore(operator, path, { prefix: "b" });
+  for (const name of KEYSPACES) expect(await client.keyspace(name).get("b")).toBe("new");
+});
+
+test("a restore into a keyspace closes only that, and runs beside others", async () => {
+  await empty();
+  const options = { keyspaces: ["shop"], into: "copy" };
+  await expect(restore(client, path, { ...options, onProgress: interrupt })).rejects.toThrow(
+    "interrupted",
+  );
+  await expect(client.keyspace("copy").get("a")).rejects.toMatchObject(REFUSAL);
+  expect(await restoreProblems()).toEqual([expect.stringContaining("--resume")]);
+  expect(await backup(client, join(directory, "beside"))).not.toHaveProperty("duringRestore");
+  await expect(restore(client, path, options)).rejects.toThrow("continue it with --resume");
+  await expect(
+    restore(client, path, { ...options, keyspaces: ["default"], resume: true }),
+  ).rejects.toThrow("another backup, moment or keyspace");
+
+  expect(await restore(client, path, { ...options, into: "other" })).toMatchObject({
+    keys: 3,
+    warnings: [],
+  });
+  await restore(client, path, { keyspaces: ["default"] });
+  await restore(client, path, { ...options, resume: true });
+  for (const name of ["copy", "other"])
+    expect(await client.keyspace(name).getMany(KEYS)).toEqual(["shop", "shop", "shop"]);
+  expect(await restoreProblems()).toEqual([]);
+});
+
+test.each([false, true])(
+  "a resumed restore into a keyspace skips what it has written, unless that was dropped: %s",
+  async (isDropped) => {
+    await empty();
+    // Each of these values makes a page of the backup.
+    const value = "x".repeat(600_000);
+    const large = join(directory, `large-${isDropped}`);
+    for (let at = 0; at < 60; at += 1) await client.put(`k${at}`, value);
+    await backup(client, large);
+    let pages = 0;
+    const onProgress = ({ phase }: BackupProgress): void => {
+      if (phase === "restore" && ++pages === 25) throw new Error("interrupted");
+    };
+    await expect(restore(client, large, { into: "copy", onProgress })).rejects.toThrow(
+      "interrupted",
+    );
+    if (isDropped) await client.admin.dropKeyspace("copy");
+    const planned = await restore(client, large, { into: "copy", resume: true, dryRun: true });
+    expect(planned.keys === 60).toBe(isDropped);
+    await restore(client, large, { into: "copy", resume: true });
+    expect(await client.keyspace("copy").count()).toBe(60);
+  },
+);
+
 test("every kind of call is refused until the restore is abandoned, but only in its keyspaces", async () => {
   await empty();
   const options = { keyspaces: ["shop"] };

@@ -107,6 +107,8 @@ test("siblings, TTLs and settings survive a resumed, incremental backup and rest
   expect(await copy.get("raft")).toBe("value");
   expect(await copy.admin.listKeyspaces()).toEqual(await client.admin.listKeyspaces());
   await expect.poll(() => copy.quotas.list()).toMatchObject([{ maxKeys: 5_000, usedKeys: 1_100 }]);
+  await restore(copy, chain, { ...secret, keyspaces: ["carts"], into: "beside" });
+  expect(await copy.keyspace("beside").count()).toBe(1_100);
   const { context } = await client.quorum("carts").get("cart:1");
   await expect(copy.quorum("carts").put("cart:1", "v", { context })).rejects.toMatchObject({
     reason: "CONTEXT_INVALID",

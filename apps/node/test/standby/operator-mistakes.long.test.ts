@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import {
   BackupError,
+  backup,
   followBackup,
   followRestore,
   memoryStorage,
@@ -87,18 +88,26 @@ test("a standby's restore waits if it starts while the standby and the backup st
   expect(await contents(sites.to)).toEqual({ k: "v" });
 });
 
-test("a restore point at which the primary was itself only partly restored causes a warning", async () => {
+test("a restore point at which the primary was itself only partly restored needs acceptPartial", async () => {
   await using sites = await Sites.start({ shards: 1 });
   const { from, to, storage } = sites;
   const progress = `titan-restore-${"0".repeat(16)}`;
   const warning = expect.stringContaining("only a part of the keys");
-  const dryRun = async () =>
-    (await restore(from, storage, { into: "copy", dryRun: true })).warnings;
+  const refusal = /only a part of the keys.*--accept-partial/;
+  const dryRun = async (acceptPartial?: boolean, source = storage) =>
+    (await restore(from, source, { into: "copy", dryRun: true, acceptPartial })).warnings;
   await from.admin.createKeyspace(progress);
   sites.follow();
   await sites.saved();
-  expect(await dryRun()).toContainEqual(warning);
-  expect((await promote(to, storage, { force: true })).warnings).toContainEqual(warning);
+  const single = memoryStorage();
+  await backup(from, single);
+  for (const source of [storage, single]) {
+    await expect(dryRun(false, source)).rejects.toThrow(refusal);
+    expect(await dryRun(true, source)).toContainEqual(warning);
+  }
+  await expect(promote(to, storage, { force: true })).rejects.toThrow(refusal);
+  const { warnings } = await promote(to, storage, { force: true, acceptPartial: true });
+  expect(warnings).toContainEqual(warning);
   await from.admin.dropKeyspace(progress);
   await sites.saved();
   expect(await dryRun()).not.toContainEqual(warning);

@@ -26,6 +26,7 @@ import {
   TRANSFER_OPTIONS,
   toSelection,
 } from "../model/options.js";
+import { findUnfinished } from "../model/progress-keyspaces.js";
 import { type BackupStorage, isStorage } from "../model/storage.js";
 import { openStorage } from "../storage/open-storage.js";
 import { checkOrigin, readSeries } from "./backup-origin.js";
@@ -265,7 +266,8 @@ async function checkRestore(
   await options.onWarning?.(
     `a restore into this cluster is unfinished, so this backup may have only a part of the keys: finish it, or drop the keyspace ${progress} if it was abandoned`,
   );
-  return { duringRestore: true };
+  // A copy beside the cluster's own data must not stand in the way of restoring that data.
+  return findUnfinished(all) === undefined ? {} : { duringRestore: true };
 }
 
 async function checkHints({ calls, writer }: Job, plan: BackupPlan): Promise<void> {

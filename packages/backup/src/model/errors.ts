@@ -128,6 +128,8 @@ export function superseded(consequence = ""): BackupError {
 export function partlyRestored(connection: ClusterConnection, cause: unknown): unknown {
   if (!isBackupError(cause)) return connection.asUncertain(cause, "the restore is incomplete");
   const { code, message, reason } = cause;
+  // This refusal precedes the first key, and leaves nothing to resume.
+  if (code === "BACKUP_NOT_EMPTY") return cause;
   return new BackupError(code, message, { cause, reason, outcome: "unknown" });
 }
 

@@ -80,6 +80,11 @@ export interface RestoreOptions extends TransferOptions {
   /** Restores a stale backup although it lists transactions in doubt. @default false */
   readonly acceptInDoubt?: boolean | undefined;
   /**
+   * Restores a backup or a moment although a restore into its cluster was unfinished at that time.
+   * @default false
+   */
+  readonly acceptPartial?: boolean | undefined;
+  /**
    * The moment of a continuous backup, as a date or in milliseconds since the Unix epoch. The last
    * saved moment at or before it is restored. @default the latest, or with `resume` that of the
    * interrupted run

@@ -1,4 +1,4 @@
-/** Restores into empty keyspaces. It writes only final values, so any write may be repeated. */
+/** Restores into empty keyspaces. It writes only absent keys, so any write may be repeated. */
 
 import type { KeyValue } from "@titan/proto";
 import { type ClusterCalls, quotasOf, restoreQuotas } from "../model/cluster-calls.js";
@@ -12,6 +12,7 @@ import {
 import { toRestoredKey } from "./restore-changes.js";
 import { checkLimits, type PlannedWrites } from "./restore-limits.js";
 import { endWrites, inspectTarget, RestorePipeline } from "./restore-pipeline.js";
+import { BATCHES_PER_CHECKPOINT, type Checkpoint, NO_PROGRESS } from "./restore-progress.js";
 import {
   type AccessPlan,
   missingGrants,
@@ -21,10 +22,8 @@ import {
 } from "./restore-protection.js";
 import { choose, hasPrefix, type RestoreSource, sourceWarnings } from "./restore-source.js";
 import {
-  type Checkpoint,
   checkUndropped,
   currentKeyspaces,
-  NO_PROGRESS,
   newestKeyspace,
   type RestorePlan,
   RestoreTarget,
@@ -37,8 +36,6 @@ import {
   type Scope,
   SteppedWriter,
 } from "./stepped-writer.js";
-
-const BATCHES_PER_CHECKPOINT = 16;
 
 interface Job extends Pick<RestorePipeline, "calls" | "source" | "options" | "cluster"> {
   readonly pipeline: RestorePipeline;
@@ -163,8 +160,10 @@ async function write(job: Job, access: AccessPlan, writer: SteppedWriter) {
   // are restored last, which keeps applications out until then.
   let keptAccess = access.mode && (await restoreAccess(calls, access));
   await job.pipeline.raiseRevisions();
-  // Without a recorded run, nothing shows whether another restore has written since.
-  const onlyAbsent = resumed?.fence?.onlyAbsent ?? resumed !== undefined;
+  await target.begin(resumed !== undefined);
+  // An application's write may have been under way as the keyspaces closed, or they may stay open.
+  // Its value is newer than the backup's.
+  const onlyAbsent = true;
   // An attempt takes one step for its keys and one for its fence.
   const fence = { run: writer.position.run, step: writer.position.step + 2, onlyAbsent };
   const progress = { ...(resumed ?? NO_PROGRESS), fence };
@@ -182,7 +181,7 @@ async function write(job: Job, access: AccessPlan, writer: SteppedWriter) {
   // Quotas come after the keys, which they would slow down or refuse.
   if (plan.prefix.length === 0) await restoreQuotas(calls, source.settings, plan.keyspaces);
   keptAccess ??= await restoreAccess(calls, access);
-  await target.finish();
+  await target.progress.drop();
   return { keys: progress.keys, expired: progress.expired, keptAccess };
 }
 
@@ -191,7 +190,7 @@ function save(
   progress: Checkpoint,
 ): Promise<void> {
   const origin = moment && { restoredAt: moment.restoredAt, cut, baseId: manifest.id };
-  return target.save({ ...progress, ...origin });
+  return target.progress.save({ ...progress, ...origin });
 }
 
 async function* changes(job: Job, progress: Checkpoint): AsyncGenerator<KeyChanges> {

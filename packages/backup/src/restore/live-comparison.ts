@@ -18,6 +18,8 @@ export interface LiveTarget {
   readonly exists: boolean;
   /** Whether a replica is down, so that a quorum keyspace is listed from only a majority. */
   readonly isDegraded?: boolean;
+  /** Set in place of a listing: the keyspace has only so many of the backup's first entries. */
+  readonly filledTo?: number | undefined;
 }
 
 export interface Comparison {
@@ -71,11 +73,12 @@ export async function* differences(comparison: Comparison): AsyncGenerator<Diffe
   const names = new Map(targets.map(({ saved, name }) => [saved.id, name]));
   for (const table of KeyTable.passes<LiveKey>(comparison.maxTableBytes)) {
     for (const target of targets) {
-      if (!target.exists) continue;
+      if (!target.exists || target.filledTo !== undefined) continue;
       for await (const [key, live] of liveKeys(comparison, target)) {
         table.set(nameOf(target.saved.id, key), live);
       }
     }
+    const filled = new Map(targets.map(({ saved, filledTo = 0 }) => [saved.id, filledTo]));
     for await (const { keyspaceId, asOfMs, entries } of source.pages()) {
       const keyspace = names.get(keyspaceId);
       if (keyspace === undefined) continue;
@@ -85,12 +88,14 @@ export async function* differences(comparison: Comparison): AsyncGenerator<Diffe
       for (const saved of entries) {
         const name = nameOf(keyspaceId, saved.key);
         if (!hasPrefix(saved.key, prefix) || !table.covers(name)) continue;
+        const left = filled.get(keyspaceId) ?? 0;
+        if (left > 0) filled.set(keyspaceId, left - 1);
         const entry = aged(saved, ttl === "deadline" ? nowMs - asOfMs : 0);
         if (entry === undefined) {
           keys.push({ action: "expired", wanted: { key: saved.key, values: [] }, liveBytes: 0 });
           continue;
         }
-        const [live, wanted] = [table.get(name), toRestoredKey(entry, nowMs)];
+        const [live, wanted] = [left > 0 ? UNREAD : table.get(name), toRestoredKey(entry, nowMs)];
         const isLock = entry.versions === undefined && holdsLock(saved.value, saved.ttlMs);
         const action = actionOn(live, summarize(wanted.values, 0, isLock), comparison);
         keys.push({ action, wanted, entry, liveBytes: live?.bytes ?? 0 });

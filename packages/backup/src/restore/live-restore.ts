@@ -1,7 +1,8 @@
 /**
  * Restores into a cluster that is in use. It writes only the differences from the backup, so it
- * needs no saved progress: running it again continues it. It changes no users and no settings of
- * existing keyspaces.
+ * needs no saved progress: running it again continues it. The exception is a whole keyspace that it
+ * copies into an empty one; see `closed-copy.ts`. It changes no users and no settings of existing
+ * keyspaces.
  */
 
 import type { GetStatusResponse, Keyspace, KeyspaceQuota } from "@titan/proto";
@@ -13,6 +14,8 @@ import {
   type RestoreResult,
   toSelection,
 } from "../model/options.js";
+import { findUnfinished } from "../model/progress-keyspaces.js";
+import { ClosedCopy, NOT_EMPTY_ADVICE } from "./closed-copy.js";
 import {
   type Comparison,
   type Differences,
@@ -56,6 +59,7 @@ interface Job extends Comparison {
   readonly source: RestoreSource;
   readonly options: RestoreOptions;
   readonly collections: RestoredCollections;
+  readonly copy: ClosedCopy | undefined;
 }
 
 const PUTS: readonly Action[] = ["created", "overwritten"];
@@ -74,7 +78,9 @@ export async function restoreLive(
   const pipeline = new RestorePipeline(calls, source, options, cluster);
   const { status, quotas } = cluster;
   const { keyspaces } = await calls.read("listKeyspaces", {});
-  const targets = await targetsOf(calls, keyspaces, chosen, options, status);
+  const copy = await ClosedCopy.find(calls, source, chosen, options);
+  const found = await targetsOf(calls, keyspaces, chosen, options, status);
+  const targets = found.map((target) => ({ ...target, filledTo: copy?.position }));
   const [replaces, ttl] = [options.existing === "replace", options.ttl ?? "deadline"];
   const collections = new RestoredCollections(calls, options.bypassCollections === true);
   const job = {
@@ -86,17 +92,20 @@ export async function restoreLive(
     ttl,
     options,
     collections,
+    copy,
   };
   const warnings = [...accessWarnings(job, status), ...sourceWarnings(source, chosen)];
-  if (keyspaces.some(({ name }) => PROGRESS_KEYSPACE.test(name))) warnings.push(UNFINISHED);
+  if (findUnfinished(keyspaces) !== undefined) warnings.push(UNFINISHED);
   const [planned, growths] = [noCounts(), new Map<string, Growth>()];
   const { spaceCheck } = options;
   const limits = { ...cluster, quotas: [], spaceCheck };
-  warnings.push(...(await checkLimits(plan(job, planned, growths), 0, limits)));
+  // The run that began a copy has found room for it, and has used an unknown part of that room.
+  const mayExist = copy?.hasBegun ? Infinity : 0;
+  warnings.push(...(await checkLimits(plan(job, planned, growths), mayExist, limits)));
   if (!options.force) checkDeletes(growths, planned);
   if (options.resume) await collections.admitUnfinished(job);
   collections.check();
-  const deletesFirst = checkQuotas(growths, quotas);
+  const deletesFirst = !copy?.hasBegun && checkQuotas(growths, quotas);
   const needed = { ...job, targets: targets.filter((one) => isNeeded(job, one, growths)) };
   warnings.push(...originWarnings(needed, status), ...planWarnings(needed, planned, quotas));
   const names = new Map(needed.targets.map(({ saved, name }) => [saved.name, name]));
@@ -106,12 +115,14 @@ export async function restoreLive(
   const open = () =>
     pipeline.openWriter(needed.targets.map(({ name, saved }) => ({ ...saved, name })));
   return pipeline.run(outcomeOf(planned), open, async (writer) => {
+    await copy?.close();
     // Even the cluster that the backup came from may have been rolled back to lower revisions.
     await pipeline.raiseRevisions();
     // Marks collections for an index rebuild. Replacing whole collections needs no marks: it leaves
     // no stale entries, and would delete the marks again.
     if (!replaces || selectsPart(chosen.prefix)) await collections.mark();
     const counts = await write(needed, writer, planned, deletesFirst);
+    await copy?.finish();
     if (counts.locks > planned.locks) await pipeline.warn(locksWarning(counts));
     return outcomeOf(counts);
   });
@@ -219,9 +230,7 @@ async function targetsOf(
     const needsAll = existing === "replace" || (existing === undefined && !resume);
     if (present?.quorum && down !== undefined && needsAll) throw holderDown(down, name);
     if (present === undefined || existing !== undefined || resume) continue;
-    const advice =
-      ": name a new keyspace, add the missing keys with --only-missing, or pass --replace";
-    await checkEmpty(calls, name, chosen.prefix, present.quorum && "all", advice);
+    await checkEmpty(calls, name, chosen.prefix, present.quorum && "all", NOT_EMPTY_ADVICE);
   }
   return targets;
 }
@@ -254,7 +263,7 @@ async function* plan(
     const growth = growths.get(keyspace) ?? { ...none, isBackedUp: false };
     growths.set(keyspace, growth);
     const exists = job.targets.some((target) => target.name === keyspace && target.exists);
-    const guard = exists ? job.collections.in(keyspace) : undefined;
+    const guard = exists && job.copy === undefined ? job.collections.in(keyspace) : undefined;
     for (const { action, wanted, liveBytes } of keys) {
       const value = wanted.values[0]?.value;
       if (action === "kept" || action === "unchanged") await guard?.noteKept(wanted.key, value);
@@ -331,7 +340,7 @@ function isRecreated({ prefix }: Job, { saved, name, exists }: LiveTarget): bool
 }
 
 async function write(job: Job, writer: SteppedWriter, planned: Counts, deletesFirst: boolean) {
-  const { calls, targets, replaces, options } = job;
+  const { calls, targets, replaces, options, copy } = job;
   // The plan may be outdated, since an earlier restore could keep writing until this one fenced it
   // off.
   const present = new Set((await currentKeyspaces(calls, targets)).map(({ name }) => name));
@@ -343,14 +352,18 @@ async function write(job: Job, writer: SteppedWriter, planned: Counts, deletesFi
     if (!exists) await createKeyspace(calls, { ...saved, name });
   }
   const newest = await newestKeyspace(calls, targets);
+  await copy?.begin(newest);
   const total = planned.created + planned.overwritten + planned.deleted;
   const progress = { keys: 0, bytes: 0 };
   async function* changes(chosen: readonly Action[], counts: Counts): AsyncGenerator<KeyChanges> {
+    let compared = 0;
     for await (const { keyspace, keys: all } of differences(now)) {
+      compared += all.length;
       for (const { action } of all) counts[action] += 1;
       const keys = all.filter(({ action }) => chosen.includes(action)).map(({ wanted }) => wanted);
       if (keys.length === 0) continue;
-      yield { keyspace, keys };
+      const position = compared;
+      yield { keyspace, keys, onWritten: async () => copy?.reach(position) };
       progress.keys += keys.length;
       for (const key of keys) progress.bytes += bytesOf(key);
       const fraction = Math.min(1, progress.keys / total);

@@ -7,7 +7,7 @@ import { sleep, throwIfAborted } from "@titan/platform";
 import type { KeyValue } from "@titan/proto";
 import type { Feed } from "../continuous/feed.js";
 import type { Planner } from "../continuous/planner.js";
-import { HALF_RESTORED, isoOf, MAX_LAG_MS, STALL_MS } from "../continuous/timeline.js";
+import { isoOf, MAX_LAG_MS, STALL_MS } from "../continuous/timeline.js";
 import type { DeltaPage, FeedPlan } from "../continuous/types.js";
 import { needsQuorumBase, quorumThroughMs } from "../format/quorum-state.js";
 import type { Chain, Page } from "../format/verify.js";
@@ -107,11 +107,11 @@ async function momentSource(
     revision: Math.max(0, ...cut.revisions),
     warnings: [
       ...fallbacks,
-      ...(catalog.isRestoring ? [HALF_RESTORED] : []),
       ...lagWarnings(plan, askedMs, Math.min(MAX_LAG_MS, cut.intervalMs + STALL_MS)),
       ...clockWarnings(plan, atMs ?? Infinity),
       ...copies,
     ],
+    isHalfRestored: catalog.isRestoring === true,
     outdated: [...lags, ...(isCopyOld ? copies : [])],
     moment: { restoredAt, ...(quorum.length > 0 && { quorumCopiedAt: isoOf(quorumMs) }) },
     uncopied,

@@ -1,6 +1,7 @@
 /** What a restore reads: the verified state of a backup, in which each key appears once. */
 
 import type { KeyValue } from "@titan/proto";
+import { HALF_RESTORED } from "../continuous/timeline.js";
 import { incompleteWarning, SPLIT_TRANSACTIONS } from "../format/records.js";
 import { acceptDoubts } from "../format/rescue.js";
 import type { Chain } from "../format/verify.js";
@@ -30,6 +31,8 @@ export interface RestoreSource {
   /** The highest revision of the restored state. */
   readonly revision: number;
   readonly warnings: readonly string[];
+  /** Whether a restore into the original cluster was unfinished, so that any key may be missing. */
+  readonly isHalfRestored?: boolean;
   /** The warnings about keys that are older than the requested moment. */
   readonly outdated?: readonly string[];
   /** The chosen quorum keyspaces that the backup had not yet copied at that moment. */
@@ -60,6 +63,7 @@ export function backupSource(chain: Chain, options: RestoreOptions): RestoreSour
     settings,
     revision: Math.max(0, ...manifest.shards.map(({ revision }) => revision)),
     warnings: [...inDoubt, ...(tally.maySplitTransactions ? [SPLIT_TRANSACTIONS] : [])],
+    isHalfRestored: manifest.duringRestore === true,
     async *pages() {
       for await (const { keyspaceId, pin, entries } of chain.pages()) {
         yield { keyspaceId, asOfMs: pin.pinnedAtMs, entries };
@@ -92,7 +96,8 @@ export function hasPrefix(key: Uint8Array, prefix: Buffer): boolean {
 
 /** Returns warnings about data that may be missing from the chosen part of the backup. */
 export function sourceWarnings(source: RestoreSource, chosen: Chosen): string[] {
-  return [...incompleteWarnings(source, chosen), ...source.warnings];
+  const accepted = source.isHalfRestored ? [HALF_RESTORED] : [];
+  return [...incompleteWarnings(source, chosen), ...accepted, ...source.warnings];
 }
 
 export function incompleteWarnings({ manifest }: RestoreSource, { keyspaces }: Chosen): string[] {

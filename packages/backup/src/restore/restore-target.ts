@@ -1,12 +1,19 @@
-/** The keyspaces that a restore fills, and its progress. */
+/** The keyspaces that a restore fills. */
 
 import { isDeepStrictEqual } from "node:util";
 import type { GetStatusResponse, Keyspace } from "@titan/proto";
 import { type ClusterCalls, hasReason } from "../model/cluster-calls.js";
-import { isClientError, type QuorumLevel } from "../model/connection.js";
+import type { QuorumLevel } from "../model/connection.js";
 import { BackupError, mismatch, superseded } from "../model/errors.js";
-import { type BackupKeyspace, checksumOf } from "../model/manifest.js";
-import { PROGRESS_KEYSPACE } from "../model/options.js";
+import type { BackupKeyspace } from "../model/manifest.js";
+import { findUnfinished, progressKeyspaceOf } from "../model/progress-keyspaces.js";
+import {
+  type Checkpoint,
+  NO_PROGRESS,
+  RestoreProgress,
+  restoreStateOf,
+  WITH_KEYSPACES,
+} from "./restore-progress.js";
 
 export interface RestorePlan {
   readonly backupId: string;
@@ -16,45 +23,17 @@ export interface RestorePlan {
   readonly ttl: "deadline" | "remaining";
 }
 
-export interface Checkpoint {
-  /** The number of the backup's entries that have been processed, whether selected or not. */
-  position: number;
-  keys: number;
-  bytes: number;
-  expired: number;
-  /** The time and number of the cut of a continuous backup. */
-  cut?: number | undefined;
-  restoredAt?: string | undefined;
-  /** The base of that cut, on which `position` depends. */
-  baseId?: string | undefined;
-  /** See {@link newestKeyspace}. Absent with earlier releases. */
-  newestKeyspace?: number | undefined;
-  /**
-   * The writer's run number, and the last step that an attempt may have used; see
-   * `stepped-writer.ts`. Absent in the checkpoints of releases up to 0.2.0.
-   */
-  fence?: { run: number; step: number; onlyAbsent: boolean } | undefined;
-}
-
-export const NO_PROGRESS: Readonly<Checkpoint> = { position: 0, keys: 0, bytes: 0, expired: 0 };
 const DEFAULT_KEYSPACE = "default";
-const CHECKPOINT_KEY = "checkpoint";
 const MAX_KEYSPACES = 1024;
-/** An attempt to begin fails if somebody creates a keyspace at the same time. */
-const MAX_BEGIN_ATTEMPTS = 8;
-const WITH_KEYSPACES = { keyspace: "", entries: [], withKeyspaces: true };
 const NOT_EMPTY_ADVICE =
   ": put back the missing keys with --only-missing, restore beside them with " +
   "--into KEYSPACE, overwrite and delete them with --replace, or restore into a new cluster";
 
-/**
- * Prepares a cluster for a restore, and keeps the progress there, in a keyspace that is named
- * after the backup and the options. So a restore can be resumed from any machine, and only in the
- * cluster in which it began.
- */
+/** Prepares a cluster for a restore. Its progress is named after the backup and the options. */
 export class RestoreTarget {
   /** The warnings from `check` about keyspace settings that will stay different from the backup. */
   readonly warnings: string[] = [];
+  readonly progress: RestoreProgress;
   readonly #calls: ClusterCalls;
   readonly #plan: RestorePlan;
   readonly #name: string;
@@ -64,6 +43,7 @@ export class RestoreTarget {
     this.#calls = calls;
     this.#plan = plan;
     this.#name = name;
+    this.progress = new RestoreProgress(calls, name);
   }
 
   /**
@@ -73,7 +53,7 @@ export class RestoreTarget {
    */
   async check(resume: boolean, status?: GetStatusResponse): Promise<Checkpoint | undefined> {
     const { keyspaces } = await this.#calls.read("listKeyspaces", {});
-    const unfinished = keyspaces.find(({ name }) => PROGRESS_KEYSPACE.test(name))?.name;
+    const unfinished = findUnfinished(keyspaces);
     const isResumed = unfinished === this.#name && resume;
     if (unfinished !== undefined && !isResumed) {
       const message =
@@ -83,6 +63,7 @@ export class RestoreTarget {
             `drop the keyspace ${unfinished} to abandon it, which leaves the keys that it wrote`;
       throw new BackupError("BACKUP_NOT_EMPTY", message);
     }
+    const checkpoint = isResumed ? await this.progress.load() : undefined;
     // A listing at the keyspace's own read quorum (R) could miss keys that the restore would then
     // replace.
     const down = unreachableHolder(status);
@@ -94,11 +75,12 @@ export class RestoreTarget {
         await checkEmpty(this.#calls, name, this.#plan.prefix, quorum && level, NOT_EMPTY_ADVICE);
       if (saved === undefined || saved.defaultTtlMs === defaultTtlMs) continue;
       const difference = `keyspace "${name}" has a different default TTL than in the backup`;
+      // The default keyspace cannot be dropped, so `begin` alters it, unless it already has a TTL of
+      // its own.
+      const isAltered = name === DEFAULT_KEYSPACE && defaultTtlMs === 0 && checkpoint === undefined;
+      if (isAltered && this.#plan.prefix.length === 0) continue;
       if (!isResumed && this.#plan.prefix.length === 0) {
         if (name !== DEFAULT_KEYSPACE) throw mismatch(`${difference}: drop it`);
-        // The default keyspace cannot be dropped, so `createKeyspaces` alters it, unless it already
-        // has a TTL of its own.
-        if (defaultTtlMs === 0) continue;
         throw mismatch(
           `${difference}: remove it with \`titan keyspace alter ${name} --default-ttl none\``,
         );
@@ -118,10 +100,10 @@ export class RestoreTarget {
       );
     }
     if (!isResumed) return undefined;
+    if (checkpoint === undefined) return NO_PROGRESS;
     // A keyspace that was dropped since has lost the keys that the checkpoint counts.
     const present = new Set(keyspaces.map(({ name }) => name));
     const isIntact = this.#plan.keyspaces.every(({ name }) => present.has(name));
-    const checkpoint = await loadCheckpoint(this.#calls, this.#name);
     const renewed = await recreated(this.#calls, this.#plan.keyspaces, checkpoint.newestKeyspace);
     for (const { name, quorum } of renewed) {
       const advice =
@@ -145,43 +127,35 @@ export class RestoreTarget {
     );
   }
 
+  /**
+   * Closes whole keyspaces, unless an interrupted run has done so.
+   * @throws BackupError `BACKUP_NOT_EMPTY` if an application has written since {@link check}
+   */
+  async begin(isResumed: boolean): Promise<void> {
+    if (isResumed && (await this.progress.load()) !== undefined) return;
+    const whole = this.#plan.prefix.length === 0 ? this.#plan.keyspaces : [];
+    if (!isResumed) await this.progress.create(whole.map(({ name }) => name));
+    const present = await currentKeyspaces(this.#calls, whole);
+    await this.progress.confirmEmpty(
+      present.map(({ name }) => name),
+      NOT_EMPTY_ADVICE,
+    );
+    await this.#restoreDefaultTtl(present);
+  }
+
   async createKeyspaces(): Promise<void> {
     const { keyspaces } = await this.#calls.read("listKeyspaces", {});
-    const isResumed = keyspaces.some(({ name }) => name === this.#name);
-    if (!isResumed && this.#plan.prefix.length === 0) await this.#restoreDefaultTtl(keyspaces);
-    if (!isResumed) await this.#begin();
     for (const keyspace of this.#plan.keyspaces) {
       if (keyspaces.some(({ name }) => name === keyspace.name)) continue;
       await createKeyspace(this.#calls, keyspace);
     }
   }
 
-  /**
-   * Creates the progress keyspace. From feature level 12 on, the same step makes whole keyspaces
-   * refuse other calls until that keyspace is dropped.
-   */
-  async #begin(): Promise<void> {
-    const keyspace = { name: this.#name, defaultTtlMs: 0, quorum: undefined };
-    const keyspaces = this.#plan.keyspaces.map(({ name }) => name);
-    if (this.#plan.prefix.length > 0 || keyspaces.length === 0)
-      return createKeyspace(this.#calls, keyspace);
-    for (let attempt = 1; ; attempt += 1) {
-      const nextId = (await this.#calls.read("restoreEntries", WITH_KEYSPACES)).current?.nextId;
-      if (nextId === undefined) return createKeyspace(this.#calls, keyspace);
-      try {
-        await this.#calls.write("createKeyspace", { keyspace, restore: { keyspaces, nextId } });
-        return;
-      } catch (error) {
-        if (restoreStateOf(error) !== "outdated" || attempt === MAX_BEGIN_ATTEMPTS) throw error;
-      }
-    }
-  }
-
-  async #restoreDefaultTtl(present: readonly Keyspace[]): Promise<void> {
+  async #restoreDefaultTtl(present: readonly BackupKeyspace[]): Promise<void> {
     const name = DEFAULT_KEYSPACE;
     const defaultTtlMs = this.#plan.keyspaces.find((one) => one.name === name)?.defaultTtlMs;
-    const current = present.find((one) => one.name === name)?.defaultTtlMs ?? 0;
-    if (defaultTtlMs === undefined || defaultTtlMs === current) return;
+    const current = present.find((one) => one.name === name)?.defaultTtlMs;
+    if (!defaultTtlMs || current !== 0) return;
     await this.#calls.write("alterKeyspace", { name, defaultTtlMs, force: false });
   }
 
@@ -193,28 +167,6 @@ export class RestoreTarget {
       `keyspace "${name}" has different quorum settings than in the backup, and keeps them`,
     );
   }
-
-  async save(checkpoint: Checkpoint): Promise<void> {
-    const value = Buffer.from(JSON.stringify(checkpoint));
-    const entries = [{ key: Buffer.from(CHECKPOINT_KEY), value, revision: 0, ttlMs: undefined }];
-    await this.#calls.write("restoreEntries", { keyspace: this.#name, entries });
-  }
-
-  async finish(): Promise<void> {
-    const { connection, options } = this.#calls;
-    await connection.dropKeyspace(this.#name, options).catch(unless("KEYSPACE_UNKNOWN"));
-  }
-}
-
-export function progressKeyspaceOf(identity: object): string {
-  return `titan-restore-${checksumOf(identity).slice(0, 16)}`;
-}
-
-export async function loadCheckpoint(calls: ClusterCalls, keyspace: string): Promise<Checkpoint> {
-  const saved = await calls.onNewKeyspace(() =>
-    calls.connection.getJson(keyspace, CHECKPOINT_KEY, calls.options),
-  );
-  return (saved as Checkpoint | undefined) ?? NO_PROGRESS;
 }
 
 type Named = readonly { readonly name: string }[];
@@ -262,19 +214,28 @@ export async function checkUndropped(
   );
 }
 
+export async function hasKeys(
+  { connection, options }: ClusterCalls,
+  keyspace: string,
+  prefix: Buffer,
+  consistency?: QuorumLevel,
+): Promise<boolean> {
+  const range = { ...options, prefix, consistency, limit: 1 };
+  for await (const _key of connection.keys(keyspace, range)) return true;
+  return false;
+}
+
 /** @throws BackupError `BACKUP_NOT_EMPTY`, ending in `advice`, if a key has the prefix */
 export async function checkEmpty(
-  { connection, options }: ClusterCalls,
+  calls: ClusterCalls,
   keyspace: string,
   prefix: Buffer,
   consistency: QuorumLevel | undefined,
   advice: string,
 ): Promise<void> {
-  const range = { ...options, prefix, consistency, limit: 1 };
-  for await (const _key of connection.keys(keyspace, range)) {
-    const problem = `keyspace "${keyspace}" already has keys${prefix.length > 0 ? " with this prefix" : ""}`;
-    throw new BackupError("BACKUP_NOT_EMPTY", problem + advice);
-  }
+  if (!(await hasKeys(calls, keyspace, prefix, consistency))) return;
+  const problem = `keyspace "${keyspace}" already has keys${prefix.length > 0 ? " with this prefix" : ""}`;
+  throw new BackupError("BACKUP_NOT_EMPTY", problem + advice);
 }
 
 export async function createKeyspace(
@@ -283,7 +244,9 @@ export async function createKeyspace(
 ): Promise<void> {
   const method = quorum === undefined ? "createKeyspace" : "createQuorumKeyspace";
   const keyspace = { name, defaultTtlMs, quorum };
-  await calls.write(method, { keyspace }).catch(unless("KEYSPACE_EXISTS"));
+  await calls.write(method, { keyspace }).catch((error: unknown) => {
+    if (!hasReason(error, "KEYSPACE_EXISTS")) throw error;
+  });
 }
 
 export function checkKind({ name, quorum }: BackupKeyspace, present: Keyspace): void {
@@ -319,14 +282,4 @@ export function checkCreatable(
   throw mismatch(
     `quorum keyspace "${name}" needs ${needed} replicas, and this cluster has ${replicas}: create it first with a lower --r and --w`,
   );
-}
-
-function restoreStateOf(error: unknown): string | undefined {
-  return isClientError(error) ? error.metadata["restore"] : undefined;
-}
-
-function unless(reason: string): (error: unknown) => void {
-  return (error) => {
-    if (!hasReason(error, reason)) throw error;
-  };
 }

@@ -3,6 +3,7 @@
 import { checkOptions } from "@titan/platform";
 import { type Feed, openFeed } from "../continuous/feed.js";
 import { isFeed } from "../continuous/location.js";
+import { HALF_RESTORED } from "../continuous/timeline.js";
 import { findManifest } from "../format/sources.js";
 import { openChain } from "../format/verify.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
@@ -16,13 +17,14 @@ import {
   TRANSFER_OPTIONS,
   toSelection,
 } from "../model/options.js";
+import { progressKeyspaceOf } from "../model/progress-keyspaces.js";
 import { isStorage } from "../model/storage.js";
 import { restoreIntoEmpty } from "./empty-restore.js";
 import { restoreLive } from "./live-restore.js";
 import { restoreMoment } from "./restore-moment.js";
+import { NO_PROGRESS, RestoreProgress } from "./restore-progress.js";
 import { checkMinToken } from "./restore-revisions.js";
 import { backupSource, type RestoreSource } from "./restore-source.js";
-import { loadCheckpoint, progressKeyspaceOf } from "./restore-target.js";
 
 const OPTIONS = {
   ...TRANSFER_OPTIONS,
@@ -30,6 +32,7 @@ const OPTIONS = {
   minToken: true,
   spaceCheck: true,
   acceptInDoubt: true,
+  acceptPartial: true,
   at: true,
   agoMs: true,
   onMoment: true,
@@ -56,6 +59,11 @@ export async function restore(
   if (feed === undefined && asked !== undefined) await refuseMoment([sources].flat(), options);
   const run = async (source: RestoreSource, progressKeyspace?: string): Promise<RestoreResult> => {
     try {
+      if (source.isHalfRestored && options.acceptPartial !== true) {
+        throw mismatch(
+          `${HALF_RESTORED}: choose another backup or moment, or restore it as it is with --accept-partial`,
+        );
+      }
       if (isLive(options)) return await restoreLive(calls, source, options);
       return await restoreIntoEmpty(calls, source, options, progressKeyspace);
     } finally {
@@ -94,7 +102,14 @@ function checkRestoreOptions(options: RestoreOptions): void {
   if (![undefined, "keep", "replace"].includes(options.existing)) {
     throw new TypeError('existing must be "keep" or "replace"');
   }
-  checkBooleans(options, ["spaceCheck", "dryRun", "acceptInDoubt", "force", "bypassCollections"]);
+  checkBooleans(options, [
+    "spaceCheck",
+    "dryRun",
+    "acceptInDoubt",
+    "acceptPartial",
+    "force",
+    "bypassCollections",
+  ]);
   checkMinToken(options.minToken);
   if (at !== undefined && (typeof at === "string" || !(new Date(at).getTime() > 0))) {
     throw new TypeError("at must be a valid Date, or milliseconds since the Unix epoch");
@@ -148,7 +163,8 @@ async function resumedMoment(
   }
   const { keyspaces } = await calls.read("listKeyspaces", {});
   if (!keyspaces.some(({ name }) => name === progressKeyspace)) return undefined;
-  const { restoredAt, cut } = await loadCheckpoint(calls, progressKeyspace);
+  const { restoredAt, cut } =
+    (await new RestoreProgress(calls, progressKeyspace).load()) ?? NO_PROGRESS;
   if (restoredAt === undefined) return undefined;
   const atMs = at === undefined ? Date.parse(restoredAt) : Number(at);
   if ((await feed.plan(atMs)).cut.sequence === cut) return atMs;

@@ -35,7 +35,7 @@ export interface PromoteOptions extends StandbyOptions {
   readonly primaryIsStopped?: boolean | undefined;
   /** Promotes even if the primary is running, or its last writes are missing. @default false */
   readonly force?: boolean | undefined;
-  /** Promotes a standby that is empty, or in which transactions may be partial. @default false */
+  /** Promotes a standby that may lack keys, or have partial transactions. @default false */
   readonly acceptPartial?: boolean | undefined;
   /** New fencing tokens exceed this one, whatever the clocks say. @default none */
   readonly minToken?: number | undefined;
@@ -199,6 +199,7 @@ async function promoteIn(term: StandbyTerm, job: Job): Promise<Promotion> {
       progress = loader.progress;
     }
     checkWhole(progress, options);
+    checkRestored(progress, options);
     if (progress?.partial === false && job.lastCut)
       await checkReached(calls, progress, job.lastCut);
   } catch (error) {
@@ -301,6 +302,11 @@ function checkWhole(progress: StandbyProgress | undefined, options: PromoteOptio
   throw mismatch(
     `${problem}: give a backup that completes it, or promote it as it is with --accept-partial`,
   );
+}
+
+function checkRestored(progress: StandbyProgress | undefined, options: PromoteOptions): void {
+  if (!positionOf(progress)?.isRestoring || options.acceptPartial === true) return;
+  throw mismatch(`${HALF_RESTORED}: promote it as it is with --accept-partial`);
 }
 
 function withAdvice(cause: unknown): never {

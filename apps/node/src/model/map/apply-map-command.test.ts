@@ -352,5 +352,7 @@ test("a restore begins once, however often and late its command is repeated", ()
   expect(decodeMap(encodeMap(begun)).keyspaces[1]?.fills).toEqual(["default", "new"]);
   expect(after(begun, begin)).toBe(begun);
   expect(refusal(begun, { ...begin, name: "other", number: number + 1 })).toBe("CLUSTER_STATE");
+  const beside = after(begun, { ...begin, name: "other", number: number + 1, fills: ["copy"] });
+  expect(beside.keyspaces[2]?.fills).toEqual(["copy"]);
   expect(refusal(after(begun, { type: "drop-keyspace", name }), begin)).toBe("CLUSTER_STATE");
 });

@@ -307,7 +307,7 @@ function beginRestore(
 ): MapChange {
   if (before.keyspaces.some((one) => one.name === name && one.number === number))
     return done(before);
-  if (before.keyspaces.some((one) => one.fills !== undefined))
+  if (before.keyspaces.some((one) => one.fills?.some((other) => fills.includes(other))))
     throw refuse("CLUSTER_STATE", "another restore is unfinished: resume it, or abandon it");
   // Otherwise a delayed copy of the command could close the keyspaces of a finished restore.
   if (number !== before.nextKeyspaceNumber) {

@@ -300,11 +300,12 @@ async function resend(
 
 function admit(
   parts: QuorumParts,
-  { storeKey, seen }: QuorumWrite,
+  { storeKey, seen, admittedAt }: QuorumWrite,
   before: QuorumRecord,
   after: QuorumRecord,
 ): void {
-  if (seen !== undefined)
+  // A restore brings back all the siblings that a key had, whatever the limits are now.
+  if (seen !== undefined && admittedAt === undefined)
     checkSiblings(before, after, parts.settings, expiryTime(parts.clusterClock));
   parts.local.assertRoom(after);
   const keys = before.siblings.length === 0 ? 1 : 0;

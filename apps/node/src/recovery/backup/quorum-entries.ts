@@ -164,12 +164,12 @@ export async function restoreSiblings(
     });
     const admittedAt = await admit();
     const current = onlyAbsent ? await router.quorum.get(strict, key, {}, scope) : undefined;
-    if (current?.siblings.length) kept += 1;
-    else
-      await router.quorum.restore(strict, key, values, scope, {
-        context: current?.context,
-        admittedAt,
-      });
+    const found = current?.siblings ?? [];
+    if (found.length > 0) kept += 1;
+    // The same values are written again, since a failed attempt may have left them on one replica.
+    if (found.length > 0 && !areSameValues(found, values)) return;
+    const how = { context: current?.context, admittedAt };
+    await router.quorum.restore(strict, key, values, scope, how);
   };
   for (let at = 0; at < entries.length; at += CONCURRENT_WRITES) {
     const results = await Promise.allSettled(
@@ -182,4 +182,12 @@ export async function restoreSiblings(
     if (error instanceof Error) throw error;
   }
   return kept;
+}
+
+type Written = readonly { readonly value: Uint8Array; readonly writtenAtMs: number }[];
+
+function areSameValues(a: Written, b: Written): boolean {
+  const isInB = ({ value, writtenAtMs }: Written[number]): boolean =>
+    b.some((one) => one.writtenAtMs === writtenAtMs && Buffer.compare(one.value, value) === 0);
+  return a.length === b.length && a.every(isInB);
 }

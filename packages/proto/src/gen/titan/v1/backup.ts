@@ -204,7 +204,11 @@ export interface RestoreEntriesRequest {
     | boolean
     | undefined;
   /** Asks for `current` in the response. */
-  withKeyspaces?: boolean | undefined;
+  withKeyspaces?:
+    | boolean
+    | undefined;
+  /** Asks for `has_keys` of this keyspace, which a restore has closed to all other reads. */
+  closedKeyspace?: string | undefined;
 }
 
 /** The keyspaces by the current cluster map. One that is dropped and created again has a new id. */
@@ -254,7 +258,11 @@ export interface RestoreEntriesResponse {
     | ClusterCapacity
     | undefined;
   /** Set if it was asked for. */
-  current?: CurrentKeyspaces | undefined;
+  current?:
+    | CurrentKeyspaces
+    | undefined;
+  /** Whether `closed_keyspace` has a key. Absent unless that exists and is closed. */
+  hasKeys?: boolean | undefined;
 }
 
 export interface BackupServiceImplementation<CallContextExt = {}> {

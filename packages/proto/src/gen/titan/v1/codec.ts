@@ -8511,6 +8511,7 @@ function writeRestoreEntriesRequest($w: WireWriter, $m: backup.DeepPartial<backu
   if ($m.revisionFloor != null) { $w.uint64(24, $m.revisionFloor); }
   if ($m.withCapacity != null) { $w.bool(40, $m.withCapacity); }
   if ($m.withKeyspaces != null) { $w.bool(48, $m.withKeyspaces); }
+  if ($m.closedKeyspace != null) { $w.string(58, $m.closedKeyspace); }
 }
 
 function readRestoreEntriesRequest($r: WireReader, $end: number): backup.RestoreEntriesRequest {
@@ -8519,6 +8520,7 @@ function readRestoreEntriesRequest($r: WireReader, $end: number): backup.Restore
   let revisionFloor: backup.RestoreEntriesRequest["revisionFloor"] = undefined;
   let withCapacity: backup.RestoreEntriesRequest["withCapacity"] = undefined;
   let withKeyspaces: backup.RestoreEntriesRequest["withKeyspaces"] = undefined;
+  let closedKeyspace: backup.RestoreEntriesRequest["closedKeyspace"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -8537,12 +8539,15 @@ function readRestoreEntriesRequest($r: WireReader, $end: number): backup.Restore
       case 48:
         withKeyspaces = $r.bool();
         break;
+      case 58:
+        closedKeyspace = $r.stringVerify();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { keyspace, entries, revisionFloor, withCapacity, withKeyspaces };
+  return { keyspace, entries, revisionFloor, withCapacity, withKeyspaces, closedKeyspace };
 }
 
 function completeRestoreEntriesRequest($m: backup.DeepPartial<backup.RestoreEntriesRequest>): backup.RestoreEntriesRequest {
@@ -8552,6 +8557,7 @@ function completeRestoreEntriesRequest($m: backup.DeepPartial<backup.RestoreEntr
     revisionFloor: $m.revisionFloor ?? undefined,
     withCapacity: $m.withCapacity ?? undefined,
     withKeyspaces: $m.withKeyspaces ?? undefined,
+    closedKeyspace: $m.closedKeyspace ?? undefined,
   };
 }
 
@@ -8708,6 +8714,7 @@ function writeRestoreEntriesResponse($w: WireWriter, $m: backup.DeepPartial<back
   if ($m.maxSiblingBytes != null) { $w.uint64(16, $m.maxSiblingBytes); }
   if ($m.capacity != null) { $w.open(26); writeClusterCapacity($w, $m.capacity); $w.close(); }
   if ($m.current != null) { $w.open(42); writeCurrentKeyspaces($w, $m.current); $w.close(); }
+  if ($m.hasKeys != null) { $w.bool(48, $m.hasKeys); }
 }
 
 function readRestoreEntriesResponse($r: WireReader, $end: number): backup.RestoreEntriesResponse {
@@ -8715,6 +8722,7 @@ function readRestoreEntriesResponse($r: WireReader, $end: number): backup.Restor
   let maxSiblingBytes: backup.RestoreEntriesResponse["maxSiblingBytes"] = undefined;
   let capacity: backup.RestoreEntriesResponse["capacity"] = undefined;
   let current: backup.RestoreEntriesResponse["current"] = undefined;
+  let hasKeys: backup.RestoreEntriesResponse["hasKeys"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -8730,12 +8738,15 @@ function readRestoreEntriesResponse($r: WireReader, $end: number): backup.Restor
       case 42:
         current = readCurrentKeyspaces($r, $r.nestedEnd());
         break;
+      case 48:
+        hasKeys = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { revisionsRaised, maxSiblingBytes, capacity, current };
+  return { revisionsRaised, maxSiblingBytes, capacity, current, hasKeys };
 }
 
 function completeRestoreEntriesResponse($m: backup.DeepPartial<backup.RestoreEntriesResponse>): backup.RestoreEntriesResponse {
@@ -8744,6 +8755,7 @@ function completeRestoreEntriesResponse($m: backup.DeepPartial<backup.RestoreEnt
     maxSiblingBytes: $m.maxSiblingBytes ?? undefined,
     capacity: $m.capacity == null ? undefined : completeClusterCapacity($m.capacity),
     current: $m.current == null ? undefined : completeCurrentKeyspaces($m.current),
+    hasKeys: $m.hasKeys ?? undefined,
   };
 }
 
