@@ -37,6 +37,7 @@ const SDK_LAYERS = {
 const COMMON_LAYERS = [
   "values",
   "keys",
+  "selection",
   "api",
   "calls",
   "conditions",

@@ -49,7 +49,7 @@ test("a short scan opens no stream, and a long or large one continues in a strea
 test("a scan's first page and the stream that continues it count as one call toward a quota", () => {
   const admission = new Admission({ concurrentRequests: 9, concurrentScans: 9, requestBytes: 9 });
   const admitCall = vi.fn<() => void>();
-  admission.quotas = { admitCall };
+  admission.quotas = { admitCall, chargeCalls: () => {} };
   const request = { keyspace: "a", limit: 2 };
   const cursor = Uint8Array.of(1);
   const charges = (kind: "page" | "scan", client = "one", keyspace = "a"): number => {

@@ -72,6 +72,15 @@ const EARLY_TRIM = {
 const LATE_LIVE_PAGES = {
   name: "late live pages",
   file: "packages/collections/src/records/live/shared-query.ts",
+  before: "return await reader.read(reads, this.#options);",
+  after: `const result = await reader.read(reads, this.#options);
+    if (Math.random() < 0.5) await new Promise((resolve) => setTimeout(resolve, 200));
+    return result;`,
+};
+
+/** The same, for the sources of 0.8.0. */
+const LATE_LIVE_PAGES_OF_LAST_RELEASE = {
+  ...LATE_LIVE_PAGES,
   before: "ids = result.rows",
   after: `if (Math.random() < 0.5) await new Promise((resolve) => setTimeout(resolve, 200));
     ids = result.rows`,
@@ -143,7 +152,7 @@ function bundlePatched(name: string, root: string, bug?: PlantedBug): Promise<st
     FIXED_HASH_FACTORS,
     NO_RESERVATIONS,
     EARLY_TRIM,
-    LATE_LIVE_PAGES,
+    root === ROOT ? LATE_LIVE_PAGES : LATE_LIVE_PAGES_OF_LAST_RELEASE,
     ...SMALL_DELTAS,
     ...SMALL_TABLES,
     ...changesOf(bug),

@@ -13,6 +13,7 @@ export type Settled<T> = { readonly value: T } | { readonly error: unknown };
 interface Run {
   owner: object | undefined;
   attempt: object | undefined;
+  isLive?: boolean;
   ended?: Promise<void>;
   onEnd?: () => void;
 }
@@ -30,6 +31,7 @@ const ancestors: Storage = new AsyncLocalStorage<readonly Run[]>();
 /** The ancestors of each attempt's callback, if the storage cannot follow an `await` by itself. */
 const ancestorsOf = ancestors.resume && new WeakMap<object, readonly Run[]>();
 let runs = 0;
+let liveRuns = 0;
 
 /**
  * Runs a callback of `owner`, and closes its attempt in the first microtask after its end. A
@@ -58,6 +60,7 @@ export function runCallback<T>(
       run.attempt = undefined;
       run.onEnd?.();
       runs -= 1;
+      if (run.isLive) liveRuns -= 1;
     }
   });
 }
@@ -97,3 +100,30 @@ export function endOfCallback(owner: object): Promise<void> | undefined {
 export function outsideTransactions<T>(notify: () => T): T {
   return runs === 0 ? notify() : ancestors.run([], notify);
 }
+
+/** Declares that the callback of `attempt`, which is the caller, is a live function. */
+export function markAsLive(attempt: object): void {
+  const run = ancestors.getStore()?.find((one) => one.attempt === attempt);
+  if (run === undefined || run.isLive) return;
+  run.isLive = true;
+  liveRuns += 1;
+}
+
+/** @param owner the store or client whose live functions count. Without it, those of any do. */
+export function isInsideLiveFunction(owner?: object): boolean {
+  if (liveRuns === 0) return false;
+  const isLive = (run: Run): boolean =>
+    run.isLive === true && run.owner !== undefined && run.owner === (owner ?? run.owner);
+  return ancestors.getStore()?.some(isLive) === true;
+}
+
+/** Lets collections, which bundle no asynchronous context of their own, use this one. */
+export const LIVE_GUARD: {
+  readonly isExact: boolean;
+  readonly isInside: () => boolean;
+  readonly outside: <T>(work: () => T) => T;
+} = {
+  isExact: ancestors.resume === undefined,
+  isInside: isInsideLiveFunction,
+  outside: outsideTransactions,
+};

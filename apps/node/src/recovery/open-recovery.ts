@@ -18,6 +18,7 @@ import { ClusterSnapshots } from "./snapshots/cluster-snapshots.js";
 import { serveSnapshots } from "./snapshots/local-reads.js";
 import { serveCounts } from "./snapshots/snapshot-counts.js";
 import { SnapshotLeases } from "./snapshots/snapshot-leases.js";
+import { serveProbes } from "./snapshots/snapshot-selections.js";
 
 interface RecoverySetup extends Pick<RoutingSetup, "settings" | "ports" | "peers"> {
   readonly view: Omit<ClusterView, "replica"> & {
@@ -72,6 +73,7 @@ export function openRecovery(setup: RecoverySetup): Recovery {
   stopping.addEventListener("abort", () => leases.stop(), { once: true });
   serveSnapshots(peers, leases);
   serveCounts(peers, leases, clock);
+  serveProbes(peers, leases, clock);
   const snapshots = new ClusterSnapshots({ view, clock, random, cuts, leases });
   const changes = new ClusterChanges({ routing, snapshots, leases });
   changes.serve(peers);

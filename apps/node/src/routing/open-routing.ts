@@ -8,6 +8,7 @@ import type { QuorumKeyspaces } from "./quorum-keyspaces.js";
 import { Router } from "./router.js";
 import { servePeers } from "./shard-access.js";
 import type { ClusterView } from "./shard-routes.js";
+import { serveShardProbes } from "./transactions/selections.js";
 
 export interface RoutingSetup {
   readonly settings: Settings;
@@ -21,6 +22,7 @@ export interface RoutingSetup {
 export function openRouting({ settings, ports, view, peers, quorum }: RoutingSetup): Router {
   const { clock, random } = ports;
   servePeers(peers, view, settings.maxValueBytes);
+  serveShardProbes(peers, view, clock);
   const router = new Router({ view, clock, random }, toKvLimits(settings), quorum);
   router.turns.servePeers(peers);
   return router;

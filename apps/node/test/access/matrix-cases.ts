@@ -66,6 +66,10 @@ function withoutSnapshot<Request>(cases: readonly Case<Request>[]): Case<Request
   return cases.map((one) => ({ ...one, succeeds: false }));
 }
 
+const OTHER = Buffer.from("in/other");
+/** A read of a snapshot whose own range is granted, but is not what it reads. */
+const fetching = <const Fetch>(fetch: Fetch) => ({ range: { prefix: OTHER }, fetch });
+
 const value = Buffer.from("1");
 const put = (key: Uint8Array) => ({ operation: { $case: "put", value: { key, value } } }) as const;
 const step = <Kind extends string>($case: Kind, key: Uint8Array) => ({
@@ -131,7 +135,12 @@ export const CASES: {
   renewSnapshot: [{ request: {}, allowed: GRANTED }],
   releaseSnapshot: [{ request: {}, allowed: GRANTED }],
   readSnapshot: withoutSnapshot(everywhere("read", (key) => ({ keys: list(key) }))),
-  scanSnapshot: withoutSnapshot(everywhere("read", range)),
+  scanSnapshot: withoutSnapshot([
+    ...everywhere("read", range),
+    ...everywhere("read", (prefix) => fetching({ scan: range(prefix) })),
+    ...everywhere("read", (key) => fetching({ gets: list({ key }), scan: range(OTHER) })),
+    ...everywhere("read", (fetchPrefix) => fetching({ scan: { ...range(OTHER), fetchPrefix } })),
+  ]),
 
   getStatus: ANY_USER,
   getClusterMap: ANY_USER,

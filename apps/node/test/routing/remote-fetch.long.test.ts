@@ -3,9 +3,11 @@ import { afterEach, expect, test, vi } from "vitest";
 import type { CallTrace } from "../../src/model/call-trace.js";
 import type { ScanAndFetch } from "../../src/model/kv/commit.js";
 import { KvError } from "../../src/model/kv/kv-error.js";
+import { FEATURE_LEVELS } from "../../src/model/map/feature-level.js";
 import type { RequestScope } from "../../src/model/request-scope.js";
 import type { PeerHandler } from "../../src/peer/peer-calls.js";
 import { servePeers } from "../../src/routing/shard-access.js";
+import { serveShardProbes } from "../../src/routing/transactions/selections.js";
 import { BufferedStore } from "../../src/shard/state/buffered-store.js";
 import { FakeCluster, routerOf } from "../support/fake-cluster.js";
 import { fakePeers } from "../support/fake-peers.js";
@@ -39,7 +41,9 @@ async function open(place: keyof typeof PLACES, responseBytes = KV_LIMITS.respon
   const replicas = (await Promise.all(worlds.map((world) => world.found(1)))).flat();
   const shards = map.shards.map((one) => ({ ...one, replicas: PLACES[place][one.shard]! }));
   const handlers = new Map<string, PeerHandler>();
-  servePeers(fakePeers({ serve: handlers.set.bind(handlers) }), { replica: (at) => replicas[at] });
+  const serving = fakePeers({ serve: handlers.set.bind(handlers) });
+  servePeers(serving, { replica: (at) => replicas[at] });
+  serveShardProbes(serving, { replica: (at) => replicas[at] }, worlds[0]!.clock);
   const onCall = vi.fn<(to: number, method: string) => unknown>();
   const sent = { bytes: 0 };
   const call = async (to: number, method: string, body: Uint8Array, scope: RequestScope) => {
@@ -52,7 +56,7 @@ async function open(place: keyof typeof PLACES, responseBytes = KV_LIMITS.respon
     replica: (shard: number) => (shards[shard]!.replicas.includes(1) ? replicas[shard] : undefined),
     peers: fakePeers({ call }),
   };
-  const current = { ...map, shards };
+  const current = { ...map, shards, featureLevel: FEATURE_LEVELS.probes };
   const router = routerOf(() => current, view, worlds[0]!.clock, { ...KV_LIMITS, responseBytes });
   const worldOf = (key: string) => worlds[router.shardOf(bytes(key))]!;
   const write = (key: string, value: string, ttlMs = 0) => worldOf(key).put(key, value, ttlMs);
@@ -115,6 +119,45 @@ test.each([
   await worldOf(key).run1(finish(vote));
   expect(await settled(waiting)).toEqual([...rows, "more"]);
 });
+
+/** Skips `i1` of the keys from `i1` to `i3` and from `i6` to `i8`. */
+function selecting(limit: number): Partial<ScanAndFetch> {
+  const parts = [
+    { head: "i", from: "1", to: "4" },
+    { head: "i", from: "6", to: "9" },
+  ];
+  return { limit, selection: { parts, match: "each", skip: 1, countOnly: false, work: 0 } };
+}
+
+test("a selection is repeated only after a write within what it has skipped or read", async () => {
+  const { read, write, onCall } = await open("elsewhere");
+  const readAround = async (key: string) => {
+    let fetches = 0;
+    onCall.mockImplementation(
+      (_, method) => method === "fetchPage" && ++fetches === 1 && write(key, "0"),
+    );
+    return [await settled(read(selecting(3))), fetches];
+  };
+  // An attempt fetches twice: the entries, and then their records.
+  expect(await readAround("i5")).toEqual([[ROWS[2], ROWS[3], ROWS[6], "more"], 2]);
+  expect(await readAround("i8")).toEqual([[ROWS[2], ROWS[3], ROWS[6], "more"], 2]);
+  expect(await readAround("i1+")).toEqual([["i1+=record 0", ROWS[2], ROWS[3], "more"], 3]);
+});
+
+test.each(["here", "spread"] as const)(
+  "a selection %s never skips a key that is due, or passes a prepared write",
+  async (place) => {
+    const { read, write, worldOf } = await open(place);
+    expect(await settled(read(selecting(1)))).toEqual([ROWS[2], "more"]);
+    const vote = await worldOf("i1+").run1(prepare([put("i1+", "5")]));
+    expect(await settled(read(selecting(1), { timeoutMs: 100 }))).toBe("declined");
+    await worldOf("i1+").run1(finish(vote));
+    expect(await settled(read(selecting(1)))).toEqual(["i1+=record 5", "more"]);
+    await write("i1", "1", 50);
+    await Promise.all(worlds.map((world) => world.run(51)));
+    expect([[ROWS[2], "more"], "declined"]).toContainEqual(await settled(read(selecting(1))));
+  },
+);
 
 test("a peer sends few large values, and the limits of a response and of memory apply", async () => {
   const { read, write, sent } = await open("elsewhere", 100_000);

@@ -54,6 +54,10 @@ export interface Query {
   /** Without one, the query is by primary key. */
   readonly index: "group" | "top" | "rank" | "shelf" | undefined;
   readonly group: number;
+  /** Whether the query merges all groups with `anyOf`, instead of reading `group`. */
+  readonly isMerged?: boolean;
+  /** What its first page leaves out. Counts ignore it. */
+  readonly offset?: number;
   readonly reverse: boolean;
   readonly limit: number;
   /** The last record of the previous page, and that page's cursor. */
@@ -66,6 +70,8 @@ const EMAILS = 12;
 const GROUPS = 2;
 const RANKS = 5;
 const REMOVE = Symbol.for("titan.remove") as never;
+/** The libraries are bundled apart from the simulator, so it makes the value of `anyOf` itself. */
+const VALUE_SET = Symbol.for("titan.valueSet");
 const NOT_READY = "not ready";
 const FIRST_SHELF = 10;
 /** The answer of a call that is refused because records lack the migration. */
@@ -109,15 +115,15 @@ export function anyWrite(random: TestRandom, item: Item): Action {
   ])();
 }
 
-export function anyRead(random: TestRandom, item: Item, mayUseRank: boolean): Action {
+export function anyRead(random: TestRandom, item: Item, query: Query): Action {
   return random.pick([
     () => get(item.id),
     () => lookUp(item.email),
     () => lookUp(item.email),
     () => update(item, "keep"),
     () => update(item, "throw"),
-    () => page(anyQuery(random, mayUseRank)),
-    () => count(anyQuery(random, mayUseRank)),
+    () => page(query),
+    () => count(query),
   ])();
 }
 
@@ -125,8 +131,13 @@ export function anyRead(random: TestRandom, item: Item, mayUseRank: boolean): Ac
  * A random call of the newer version, which must see `shelf` in every record, whichever version
  * wrote it.
  */
-export function anyUpgraded(random: TestRandom, item: Item, mayWrite: boolean): Action {
-  const query = { ...anyQuery(random, false), index: "shelf", group: item.group } as const;
+export function anyUpgraded(
+  random: TestRandom,
+  item: Item,
+  like: Query,
+  mayWrite: boolean,
+): Action {
+  const query = { ...like, index: "shelf", group: item.group } as const;
   if (!mayWrite || random.chance(0.6)) return random.pick([page, count])(query);
   if (random.chance(0.5)) return deleteMany("shelf", item.group, item.id);
   const write = random.chance(0.5) ? put(withShelf(item)) : update(withShelf(item), "replace");
@@ -266,11 +277,14 @@ export function lookUp(email: string): Action {
 /** @param onNext receives the query of the next page, if there is one */
 export function page(query: Query, onNext?: (next: Query) => void): Action {
   return {
-    ...querying("list", query, (all) =>
-      renderPage(all.slice(0, query.limit), all.length > query.limit),
-    ),
+    ...querying(`list from ${offsetOf(query)}`, query, (all) => {
+      const rest = all.slice(offsetOf(query));
+      return renderPage(rest.slice(0, query.limit), rest.length > query.limit);
+    }),
     async run(items, options) {
-      const { items: found, cursor } = await indexOf(items, query).list(argumentOf(query, options));
+      const { items: found, cursor } = await indexOf(items, query).list(
+        pageArgumentOf(query, options),
+      );
       const item = found.at(-1);
       if (cursor !== undefined && item) onNext?.({ ...query, after: { item, cursor } });
       return renderPage(found, cursor !== undefined);
@@ -284,7 +298,7 @@ export async function* livePages(
   query: Query,
   signal: AbortSignal,
 ): AsyncGenerator<string> {
-  for await (const shown of indexOf(items, query).live(argumentOf(query, { signal }))) {
+  for await (const shown of indexOf(items, query).live(pageArgumentOf(query, { signal }))) {
     yield renderPage(shown.items, shown.cursor !== undefined);
   }
 }
@@ -293,7 +307,7 @@ function renderPage(items: readonly Item[], hasMore: boolean): string {
   return `[${items.map(versionOf).join(" ")}${hasMore ? " ..." : ""}]`;
 }
 
-function count(query: Query): Action {
+export function count(query: Query): Action {
   return {
     ...querying("count", query, (all) => String(Math.min(all.length, query.limit))),
     run: async (items, options) =>
@@ -305,8 +319,20 @@ function indexOf(items: Items, { index }: Query): Pick<Items, "list" | "count" |
   return index === undefined ? items : items.by[index];
 }
 
-function argumentOf({ index, group, reverse, limit, after }: Query, options: CallOptions): object {
-  return { ...options, prefix: prefixOf({ index, group }), reverse, limit, cursor: after?.cursor };
+function argumentOf(query: Query, options: CallOptions): object {
+  const { index, isMerged, reverse, limit, after } = query;
+  const own = prefixOf(query);
+  const all = Array.from({ length: GROUPS }, (_, group) => prefixOf({ index, group })).flat();
+  const prefix = isMerged && own.length > 0 ? [{ [VALUE_SET]: "anyOf", values: all }] : own;
+  return { ...options, prefix, reverse, limit, cursor: after?.cursor };
+}
+
+function pageArgumentOf(query: Query, options: CallOptions): object {
+  return { ...argumentOf(query, options), offset: offsetOf(query) };
+}
+
+function offsetOf({ offset = 0, after }: Query): number {
+  return after === undefined ? offset : 0;
 }
 
 function prefixOf({ index, group }: Pick<Query, "index" | "group">): number[] {
@@ -316,7 +342,7 @@ function prefixOf({ index, group }: Pick<Query, "index" | "group">): number[] {
 
 function querying(
   verb: string,
-  { index, group, reverse, limit, after }: Query,
+  { index, group, isMerged, reverse, limit, after }: Query,
   answer: (matches: readonly Item[]) => string,
 ): Omit<Action, "run"> {
   const isOfGroup = index === "group" || index === "top" || index === "shelf";
@@ -324,10 +350,10 @@ function querying(
     (reverse ? -1 : 1) * (index === undefined ? id : rank * IDS + id);
   const matches = (item: Item | undefined): item is Item =>
     item !== undefined &&
-    (!isOfGroup || item.group === group) &&
+    (!isOfGroup || isMerged === true || item.group === group) &&
     (index !== "top" || TOP_RANKS.includes(item.rank)) &&
     (after === undefined || position(item) > position(after.item));
-  const source = isOfGroup ? `${index} ${group}` : (index ?? "id");
+  const source = isOfGroup ? `${index} ${isMerged ? "of all groups" : group}` : (index ?? "id");
   return {
     text: `${verb} ${limit} by ${source}${reverse ? " down" : ""}${after ? ` after ${show(after.item)}` : ""}`,
     needsRank: index === "rank",

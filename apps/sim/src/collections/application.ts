@@ -4,7 +4,7 @@
  * results, including errors, must match some serial execution of the calls on an in-memory model.
  */
 import type { CallOptions, TitanClient } from "@titan/client";
-import type { Collection } from "@titan/collections";
+import type { Collection, Reader } from "@titan/collections";
 import { SimClient } from "../cluster/sim-client.js";
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import { runClient } from "../quorum/phases.js";
@@ -17,10 +17,12 @@ import {
   anyRead,
   anyUpgraded,
   anyWrite,
+  count,
   deleteMany,
   FIRST_INDEXES,
   IDS,
   type Item,
+  livePages,
   lookUp,
   MIGRATION,
   NOT_MIGRATED,
@@ -98,7 +100,8 @@ export class Application {
     if (this.#hasNewerVersion(at) && random.chance(0.7)) return this.useBothVersions(client);
     const write = (): Promise<void> => this.#call(client, [at, this.#anyWrite(client, at)]);
     const read = (): Promise<void> => this.#call(client, [at, this.#anyRead(client, at)]);
-    const pages = (): Promise<void> => this.#pages(client, at, anyQuery(random, this.#mayRank(at)));
+    const pages = (): Promise<void> =>
+      this.#pages(client, at, this.anyQuery(client, this.#mayRank(at)));
     await random.pick([
       // The next call often reaches a replica that has not applied the write.
       () => write().then(pages),
@@ -120,7 +123,7 @@ export class Application {
       this.#call(client, [UPGRADED, put({ ...item, version: client.unique() })]);
     await write();
     await Promise.all([
-      this.#call(client, [UPGRADED, anyUpgraded(random, item, true)]),
+      this.#call(client, [UPGRADED, anyUpgraded(random, item, this.anyQuery(client, false), true)]),
       client
         .sleep(random.between(0, 20 * this.#cluster.scenario.latencyMs))
         .then(write)
@@ -176,12 +179,69 @@ export class Application {
     return report !== undefined;
   }
 
+  /** Whether the libraries are this checkout's. The last release lacks `anyOf`, `offset` and `live`. */
+  get isCurrent(): boolean {
+    return this.#cluster.libraries === this.#cluster.releases.checkout;
+  }
+
+  anyQuery({ random }: SimClient, mayUseRank: boolean): Query {
+    const query = anyQuery(random, mayUseRank);
+    if (!this.isCurrent) return query;
+    return { ...query, isMerged: random.chance(0.3), offset: random.pick([0, 0, 0, 1, 2]) };
+  }
+
   follow(client: SimClient, at: number, query: Query): void {
-    this.#liveQueries.push(
-      new LiveQuery(client, this.#names[at] as string, query, (sdk, options) =>
-        this.#handle(sdk, at, page(query), options),
-      ),
-    );
+    const list = page(query);
+    const subject = async (sdk: TitanClient, options: CallOptions) => {
+      const items = await this.#handle(sdk, at, list, options);
+      return {
+        follow: (signal: AbortSignal) => livePages(items, query, signal),
+        read: () => list.run(items, {}),
+      };
+    };
+    this.#liveQueries.push(new LiveQuery(client, `${this.#names[at]} ${list.text}`, subject));
+  }
+
+  /** Opens a live function of random reads. Each of its runs joins the history as one read. */
+  followFunction(client: SimClient): void {
+    const { random } = client;
+    const steps = [0, random.nextInt(2), random.nextInt(2)].map((at, number): Step => {
+      const query = this.anyQuery(client, false);
+      return [at, number === 2 ? count(query) : page(query)];
+    });
+    const text = `a function of ${steps.map(([at, action]) => `${this.#names[at]} ${action.text}`).join(", ")}`;
+    const subject = async (sdk: TitanClient, options: CallOptions) => {
+      const handles: Handle[] = [];
+      for (const [at, action] of steps) handles.push(await this.#handle(sdk, at, action, options));
+      const readAll = async (tx?: Reader): Promise<string[]> => {
+        const answers: string[] = [];
+        for (const [number, handle] of handles.entries())
+          answers.push(await (steps[number] as Step)[1].run(tx ? handle.in(tx) : handle, {}));
+        return answers;
+      };
+      // A run's snapshot is taken after the run before has begun.
+      let earliestMs = client.nowMs;
+      const run = async (tx: Reader): Promise<string> => {
+        const invokedAt = earliestMs;
+        earliestMs = client.nowMs;
+        const answers = await readAll(tx);
+        Object.assign(this.#begin(client, `${text}: ${answers.join(", ")}`), {
+          invokedAt,
+          returnedAt: client.nowMs,
+          isReadOnly: true,
+          seen: steps.flatMap(([at], number) => versionsIn(at, answers[number] ?? "")),
+          apply: (state: State) => applySteps(state, steps, answers),
+        });
+        this.#cluster.count("collections: runs of live functions checked");
+        return answers.join(", ");
+      };
+      const { live } = this.#cluster.libraries.collections;
+      return {
+        follow: (signal: AbortSignal) => live(sdk, run, { signal }),
+        read: async () => (await readAll()).join(", "),
+      };
+    };
+    this.#liveQueries.push(new LiveQuery(client, text, subject));
   }
 
   /** Checks the pages after the faults, after a burst, and after a write that no watch reports. */
@@ -213,7 +273,7 @@ export class Application {
 
   async listWhileLagging(client: SimClient): Promise<void> {
     const { random } = client;
-    const query = { ...anyQuery(random, false), limit: IDS };
+    const query = { ...this.anyQuery(client, false), limit: IDS };
     const write = (): Promise<void> => {
       // A write that succeeds, and that the page has to show.
       const version = client.unique();
@@ -278,9 +338,10 @@ export class Application {
     return anyWrite(random, item);
   }
 
-  #anyRead({ random }: SimClient, at: number): Action {
+  #anyRead(client: SimClient, at: number): Action {
+    const { random } = client;
     const item = (random.chance(0.8) && this.#written[at]) || anyItem(random, "");
-    return anyRead(random, item, this.#mayRank(at));
+    return anyRead(random, item, this.anyQuery(client, this.#mayRank(at)));
   }
 
   async #pages(client: SimClient, at: number, first: Query): Promise<void> {
@@ -315,7 +376,8 @@ export class Application {
       if (isWrite && random.chance(0.1))
         return [at, deleteMany(isUpgraded ? "shelf" : "group", item.group)];
       // A snapshot cannot migrate what the older version has written, so it may always be refused.
-      if (isUpgraded && kind !== "snapshot") return [at, anyUpgraded(random, item, isWrite)];
+      if (isUpgraded && kind !== "snapshot")
+        return [at, anyUpgraded(random, item, this.anyQuery(client, false), isWrite)];
       return [at, isWrite ? this.#anyWrite(client, at) : this.#anyRead(client, at)];
     });
     return this.#record(client, steps, kind === "commit", async (sdk, options, mayCommit) => {

@@ -1,7 +1,6 @@
 /** Schedules the calls, jobs and live queries of a run with collections, and its final checks. */
 import type { SimCluster } from "../cluster/sim-cluster.js";
 import type { Workload } from "../workloads/workload.js";
-import { anyQuery } from "./actions.js";
 import { Application } from "./application.js";
 import { Jobs } from "./jobs.js";
 import { jumpsClientClock } from "./plan.js";
@@ -40,8 +39,9 @@ export const collections: Workload = (cluster) => {
   // The queries of one client share a watch if they are on the same collection.
   const viewer = world.random.pick(clients);
   for (const at of [0, viewer.random.nextInt(2)]) {
-    application.follow(viewer, at, anyQuery(viewer.random, false));
+    application.follow(viewer, at, application.anyQuery(viewer, false));
   }
+  if (application.isCurrent) application.followFunction(viewer);
   const jobs = startJobs(cluster, times);
   return async (checker) => {
     // These writes could repair an index, so it is checked before them too.

@@ -23,7 +23,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = inPart("collections", [
   {
     name: "fetched-range-is-not-validated",
     file: FETCH,
-    before: "{ keys, spans, writesSpans",
+    before: "{ keys, spans: this.#covered(), writesSpans",
     after: "{ keys, spans: [], writesSpans",
     appliesTo: readsSeveralReplicas,
   },
@@ -105,8 +105,14 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = inPart("collections", [
   },
   {
     name: "last-page-is-stale-after-a-reconnection",
-    file: `${LIVE}/collection-feed.ts`,
-    before: "this.readSets.invalidateAll();",
+    file: `${LIVE}/collection-watch.ts`,
+    before: "this.#readSets.onChange(this.#context.layout.definitionKey, true);",
+    after: "",
+  },
+  {
+    name: "live-function-misses-its-ranges",
+    file: `${LIVE}/noted-reads.ts`,
+    before: "if (page !== undefined && !this.#hasEnded) this.#notePage(request, page);",
     after: "",
   },
 ]);

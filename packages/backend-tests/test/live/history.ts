@@ -1,22 +1,24 @@
 /**
- * Commits random transactions beside live queries, and compares their pages with a model. There is one
+ * Commits random transactions beside live pages and functions, and compares their values with a model. There is one
  * writer, so the model knows every state that was stored, and their order.
  */
 import assert from "node:assert/strict";
 import { setTimeout } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { classifyError } from "@titan/bitcask";
-import type { LiveView, Page } from "@titan/collections";
+import type { LiveValues, Page, Reader as Tx } from "@titan/collections";
+import { allOf, anyOf, live } from "../../../collections/src/index.js";
 import { type Order, openOrders } from "../../../collections/test/live/fixtures.js";
 import { failure, ObservedStore, turns } from "../../../collections/test/live/observed-store.js";
 import type { Db } from "../backends.js";
+import { collect } from "../random-calls.js";
 import type { FailingBackend } from "./failing-backends.js";
+import { type Random, seededRandom } from "./seeded-random.js";
 
 type Orders = Awaited<ReturnType<typeof openOrders>>;
 type Stored = Required<Order>;
 /** The records by ID. */
 type State = readonly (Stored | undefined)[];
-type Random = (bound: number) => number;
 
 const RECORDS = 8;
 const ROUNDS = 12;
@@ -25,48 +27,134 @@ const LIMIT = 3;
 const LONG_TIMEOUT_MS = process.env["TITAN_PLANT"] ? 3000 : 120_000;
 
 interface ModelQuery {
-  readonly open: (orders: Orders) => LiveView<Order>;
-  /** Returns all of the query's matches, given the records in ID order. */
-  readonly select: (records: Stored[]) => Stored[];
+  readonly open: (orders: Orders, db: Db) => LiveValues<unknown>;
+  /** What the view shows, given the records in ID order. */
+  readonly model: (records: Stored[]) => unknown;
+  /** Converts a value of the view to the form of `model`. */
+  readonly show: (value: never) => unknown;
 }
 
+const showPage = ({ items, cursor }: Page<Order>) => [items, cursor !== undefined];
+const firstPage = (matches: Stored[]) => [matches.slice(0, LIMIT), matches.length > LIMIT];
+
+/** The first page of a query, both as a live page and as a live function. */
+function paged(
+  indexOf: (orders: Pick<Orders, "by" | "live" | "list">) => Pick<Orders, "live" | "list">,
+  query: object,
+  select: (records: Stored[]) => Stored[],
+): ModelQuery[] {
+  const limited = { ...query, limit: LIMIT };
+  const common = { model: (records: Stored[]) => firstPage(select(records)), show: showPage };
+  return [
+    { ...common, open: (orders) => indexOf(orders).live(limited) },
+    { ...common, open: (orders, db) => live(db, (tx) => indexOf(orders.in(tx)).list(limited)) },
+  ];
+}
+
+function computed(
+  read: (orders: Orders, tx: Tx) => Promise<unknown>,
+  model: ModelQuery["model"],
+): ModelQuery {
+  return {
+    open: (orders, db) => live(db, (tx) => read(orders, tx)),
+    model,
+    show: (value) => value,
+  };
+}
+
+const tagged = (records: Stored[], test: "some" | "every", wanted: string[]): Stored[] =>
+  records.filter(({ tags }) => wanted[test]((tag) => tags.includes(tag)));
+
 const QUERIES: readonly ModelQuery[] = [
-  {
-    open: (orders) => orders.live({ gte: 3, limit: LIMIT }),
-    select: (records) => records.filter(({ id }) => id >= 3),
-  },
-  {
-    open: ({ by }) => by.customer.live({ prefix: ["ada"], reverse: true, limit: LIMIT }),
-    select: (records) => records.filter(({ customer }) => customer === "ada").reverse(),
-  },
-  {
-    open: ({ by }) => by.code.live({ startsWith: "A", limit: LIMIT }),
-    select: (records) => records.filter(({ code }) => /^a/i.test(code)),
-  },
-  {
-    open: ({ by }) => by.tag.live({ gte: "y", limit: LIMIT }),
-    select: (records) => [
-      ...new Set(["y", "z"].flatMap((tag) => records.filter(({ tags }) => tags.includes(tag)))),
-    ],
-  },
-  {
-    open: ({ by }) => by.tagged.live({ prefix: ["bob"], limit: LIMIT }),
-    select: (records) =>
-      records.filter(({ customer, tags }) => customer === "bob" && tags.includes("x")),
-  },
+  ...paged(
+    (orders) => orders,
+    { gte: 3 },
+    (records) => records.filter(({ id }) => id >= 3),
+  ),
+  ...paged(
+    ({ by }) => by.customer as never,
+    { prefix: ["ada"], reverse: true },
+    (records) => records.filter(({ customer }) => customer === "ada").reverse(),
+  ),
+  ...paged(
+    ({ by }) => by.code as never,
+    { startsWith: "A" },
+    (records) => records.filter(({ code }) => /^a/i.test(code)),
+  ),
+  ...paged(
+    ({ by }) => by.tag as never,
+    { gte: "y" },
+    (records) => [...new Set(["y", "z"].flatMap((tag) => tagged(records, "some", [tag])))],
+  ),
+  ...paged(
+    ({ by }) => by.tagged as never,
+    { prefix: ["bob"] },
+    (records) => tagged(records, "some", ["x"]).filter(({ customer }) => customer === "bob"),
+  ),
+  ...paged(
+    ({ by }) => by.customer as never,
+    { prefix: [anyOf(["ada", "bob"])], offset: 2 },
+    (records) => records.slice(2),
+  ),
+  ...paged(
+    ({ by }) => by.tag as never,
+    { prefix: [anyOf(["x", "y"])], reverse: true },
+    (records) => tagged(records, "some", ["x", "y"]).reverse(),
+  ),
+  ...paged(
+    ({ by }) => by.tag as never,
+    { prefix: [allOf(["x", "z"])] },
+    (records) => tagged(records, "every", ["x", "z"]),
+  ),
+  // Writes happen between its reads.
+  computed(
+    async (orders, tx) => {
+      const found = [];
+      for (let id = 0; id < RECORDS; id++) {
+        found.push(await orders.in(tx).get(id));
+        await turns(1);
+      }
+      return found.filter((record) => record !== undefined);
+    },
+    (records) => records,
+  ),
+  // What it reads depends on what it finds.
+  computed(
+    async (orders, tx) => {
+      const { by } = orders.in(tx);
+      for await (const { customer } of by.tag.iterate({ prefix: ["z"] }))
+        return [
+          await by.customer.count({ prefix: [customer] }),
+          await collect(by.customer.keys({ prefix: [customer] })),
+        ];
+      return by.tag.count({ prefix: [anyOf(["x", "y"])] });
+    },
+    (records) => {
+      const [first] = tagged(records, "some", ["z"]);
+      const own = records.filter(({ customer }) => customer === first?.customer);
+      return first
+        ? [own.length, own.map(({ id }) => id)]
+        : tagged(records, "some", ["x", "y"]).length;
+    },
+  ),
 ];
 
 class Reader {
-  readonly view: LiveView<Order>;
+  readonly view: LiveValues<unknown>;
   readonly #query: ModelQuery;
   readonly #states: readonly State[];
   /** The earliest state that the next page may show. */
   #reached: number;
-  #page: Page<Order> | undefined;
+  #page: unknown;
   #error: unknown;
 
-  constructor(orders: Orders, query: ModelQuery, states: readonly State[], pause: () => unknown) {
-    this.view = query.open(orders);
+  constructor(
+    view: LiveValues<unknown>,
+    query: ModelQuery,
+    states: readonly State[],
+    pause: () => unknown,
+  ) {
+    this.view = view;
     this.#query = query;
     this.#states = states;
     this.#reached = states.length - 1;
@@ -92,18 +180,10 @@ class Reader {
   }
 
   #shows(state: State): boolean {
-    const matches = this.#query.select(state.filter((record) => record !== undefined));
-    const shown = [this.#page?.items, this.#page?.cursor !== undefined];
-    return isDeepStrictEqual(shown, [matches.slice(0, LIMIT), matches.length > LIMIT]);
+    const { model, show } = this.#query;
+    const expected = model(state.filter((record) => record !== undefined));
+    return this.#page !== undefined && isDeepStrictEqual(show(this.#page as never), expected);
   }
-}
-
-function seededRandom(seed: number): Random {
-  let state = Math.imul(seed, 0x9e3779b1);
-  return (bound) => {
-    state = (Math.imul(state, 1664525) + 1013904223) >>> 0;
-    return Math.floor((state / 2 ** 32) * bound);
-  };
 }
 
 /**
@@ -162,7 +242,9 @@ export async function playHistory({ db, kill }: FailingBackend, seed: number): P
   };
   const states: State[] = [[]];
   const open = (orders: Orders, query: ModelQuery) =>
-    new Reader(orders, query, states, () => turns(timing(4) === 0 ? timing(20) : 0));
+    new Reader(query.open(orders, orders === handles[0] ? db : unreliable.db), query, states, () =>
+      turns(timing(4) === 0 ? timing(20) : 0),
+    );
   const readers = handles.flatMap((orders) => QUERIES.map((query) => open(orders, query)));
   const fatalRounds = [2 + random(4), 7 + random(4)];
   for (let round = 0; round < ROUNDS; round++) {

@@ -98,7 +98,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   private constructor(directory: string, store: Store, memory?: Memory) {
     const changes = new Changes(
       store,
-      (access) => void (access === "write" ? this.#writable() : this.#readable("not-applied")),
+      (access) => void (access === "write" ? this.#writable() : this.#sound("not-applied")),
       () => this.#readable(),
     );
     super(changes, RAW_CODING);
@@ -390,7 +390,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
 
   /** The store's current statistics; see {@link BitcaskStats}. */
   stats(): BitcaskStats {
-    return this.#readable().stats();
+    return this.#sound().stats();
   }
 
   /**
@@ -428,7 +428,12 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
     }
   }
 
-  #readable(outcome?: "not-applied"): Store {
+  #readable(): Store {
+    this.#changes.refuseInLiveFunction();
+    return this.#sound();
+  }
+
+  #sound(outcome?: "not-applied"): Store {
     if (this.#closing !== undefined) throw storeClosed(outcome);
     this.#store.health.assertSound();
     return this.#store;
@@ -441,6 +446,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   }
 
   #writable(): Store {
+    this.#changes.refuseInLiveFunction();
     if (this.#closing !== undefined) throw storeClosed("not-applied");
     if (this.#store.isReadOnly) throw storeReadOnly();
     this.#store.health.assertSound();

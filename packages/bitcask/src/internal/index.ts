@@ -4,3 +4,4 @@ export { PREFETCH } from "../api/bitcask.js";
 export { resizeCacheGroup } from "../engine/read/cache-budget.js";
 export { MIN_INDEX_MEMORY_BYTES } from "../model/index-memory.js";
 export { type InternalOptions, withInternalOptions } from "../model/options.js";
+export { probeIndex } from "./probes.js";

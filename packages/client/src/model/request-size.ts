@@ -46,7 +46,12 @@ export function bytesOnTheWire({ $case, value }: PipelinedCall): number {
         bytes + value.snapshotId.length,
       );
     case "scanSnapshot":
-      return bytes + value.snapshotId.length + bytesOfRange(value.range);
+      return (
+        bytes +
+        value.snapshotId.length +
+        bytesOfRange(value.range) +
+        (value.fetch ? bytesOfGetMany(value.fetch) : 0)
+      );
     case "put":
       return bytes + value.key.length + value.value.length + (value.quorum?.context?.length ?? 0);
     case "delete":
@@ -69,14 +74,8 @@ export function bytesOnTheWire({ $case, value }: PipelinedCall): number {
       }
       return sum;
     }
-    case "getMany": {
-      const { gets, ranges, scan } = value;
-      const scanBytes = scan ? bytesOfRange(scan.range) + (scan.fetchPrefix?.length ?? 0) : 0;
-      return ranges.reduce(
-        (sum, range) => sum + bytesOfRange(range),
-        bytes + bytesOfKeys(gets) + scanBytes,
-      );
-    }
+    case "getMany":
+      return bytes + bytesOfGetMany(value);
     case "take":
       return bytes + bytesOfRange(value.range);
     case "scan": {
@@ -98,6 +97,14 @@ export function bytesOfWrite(method: keyof UnaryCalls, request: object): number 
   // This call has no pipelined form, and never carries a value.
   if (method === "expire") return CALL_BYTES;
   return bytesOnTheWire({ $case: method, value: request } as PipelinedCall);
+}
+
+function bytesOfGetMany({ gets, ranges, scan }: UnaryCalls["getMany"][0]): number {
+  let bytes = ranges.reduce((sum, range) => sum + bytesOfRange(range), bytesOfKeys(gets));
+  if (scan) bytes += bytesOfRange(scan.range) + (scan.fetchPrefix?.length ?? 0);
+  for (const { head, start, end } of scan?.selection?.parts ?? [])
+    bytes += OPERATION_BYTES + head.length + (start?.length ?? 0) + (end?.length ?? 0);
+  return bytes;
 }
 
 function bytesOfRange(range: KeyRange | undefined): number {

@@ -99,7 +99,7 @@ export const HANDLERS: Pick<Handlers, CallOnKeys> & Partial<Handlers> = {
     return {};
   },
   readSnapshot: ({ snapshots, limits }, request) => snapshots.read(request, limits),
-  scanSnapshot: ({ snapshots }, request) => snapshots.scan(request),
+  scanSnapshot: ({ snapshots, limits }, request) => snapshots.scan(request, limits),
   openSession({ store }, { idleTimeoutMs: askedMs }) {
     if (askedMs > MAX_SESSION_IDLE_MS) {
       const problem = `${askedMs} is more than ${MAX_SESSION_IDLE_MS}`;

@@ -1,6 +1,19 @@
 /** Takes, deletes and scans ranges. The answers are bounded as those of a node are. */
 
-import { fetchedBytes, fillPage, fromEntry, type KeySpan, spanOf } from "@titan/kv-common";
+import {
+  boundedPage,
+  fetchedBytes,
+  fillPage,
+  fromEntry,
+  type KeySelection,
+  type KeySpan,
+  type Probe,
+  probeNames,
+  readSelection,
+  selectKeysSync,
+  spanOf,
+  toLatin1,
+} from "@titan/kv-common";
 import type {
   DeleteRangeRequest,
   DeleteRangeResponse,
@@ -14,7 +27,7 @@ import type {
   TakeResponse,
 } from "@titan/proto";
 import { keyAfter, NO_BYTES } from "../model/keys.js";
-import type { KeyTable, StoredEntry } from "./key-table.js";
+import type { FrozenTable, StoredEntry } from "./key-table.js";
 import { readVersions } from "./memory-quorum.js";
 import type { MemoryState } from "./memory-store.js";
 import { checkTtl, invalidField } from "./refusal.js";
@@ -26,6 +39,8 @@ const DELETED_AT_ONCE = 1000;
 /** Pages have the default limits of a node. */
 export const PAGE_KEYS = 1000;
 export const PAGE_BYTES = 64 * 1024;
+
+type Readable = Pick<FrozenTable, "get" | "within">;
 
 export function take(state: MemoryState, request: TakeRequest): TakeResponse {
   const { store, keyspaces, limits } = state;
@@ -91,10 +106,13 @@ export function scanPage({ store, keyspaces }: MemoryState, request: ScanRequest
 
 /** @returns undefined if not even one row fits into `roomBytes`, or `wholeRange` cannot be met */
 export function fetchPage(
-  table: KeyTable,
-  { range, reverse, limit, maxBytes, fetchPrefix, keysOnly, wholeRange }: ScanAndFetch,
+  table: Readable,
+  scan: ScanAndFetch,
   roomBytes: number,
 ): FetchedPage | undefined {
+  const { range, reverse, limit, maxBytes, fetchPrefix, keysOnly, wholeRange } = scan;
+  if (keysOnly && fetchPrefix !== undefined)
+    throw invalidField("scan.keys_only", "cannot be combined with fetch_prefix");
   const span = spanOf(range);
   const toRow = ({ key, value }: StoredEntry): FetchedRow => ({
     key,
@@ -102,10 +120,39 @@ export function fetchPage(
     fetched: fetchPrefix && table.get(Buffer.concat([fetchPrefix, value]))?.value,
   });
   const limits = { limit, maxBytes: Math.max(1, Math.min(maxBytes || roomBytes, roomBytes)) };
-  const { rows, next } = fillPage(span ? table.within(span, reverse) : [], toRow, limits);
+  const selected =
+    scan.selection && select(table, scan, readSelection(scan.selection, span, invalidField));
+  const entries = selected?.entries ?? (span ? table.within(span, reverse) : []);
+  const { rows, next } = fillPage(entries, toRow, limits);
   if (rows[0] !== undefined && fetchedBytes(rows[0]) > roomBytes) return undefined;
   if (wholeRange && next !== undefined) return undefined;
-  return { rows, hasMore: next !== undefined };
+  return {
+    rows,
+    hasMore: next !== undefined,
+    skipped: selected?.skipped,
+    next: selected && next?.key,
+  };
+}
+
+function select(
+  table: Readable,
+  scan: ScanAndFetch,
+  selection: KeySelection,
+): { skipped: number; entries: StoredEntry[] } {
+  const { reverse } = scan;
+  const bytesOf = (name: string): Uint8Array => Uint8Array.from(name, (one) => one.charCodeAt(0));
+  function* namesIn({ head, from, to }: Probe): Generator<string> {
+    const span = { from: bytesOf(head + from), to: bytesOf(head + to) };
+    if (from < to) for (const { key } of table.within(span, reverse)) yield toLatin1(key);
+  }
+  const options = { reverse, limit: boundedPage(scan).limit + 1 };
+  const { skipped, keys } = selectKeysSync(selection, options, (probe) =>
+    probeNames(namesIn(probe), probe),
+  );
+  return {
+    skipped,
+    entries: keys.flatMap(({ head, tail }) => table.get(bytesOf(head + tail)) ?? []),
+  };
 }
 
 /** A `pageSize` of 0 means the default. */

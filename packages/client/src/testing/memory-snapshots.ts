@@ -3,6 +3,8 @@
 import { randomBytes } from "node:crypto";
 import { fromEntry, fromRead, type KeySpan, spanOf } from "@titan/kv-common";
 import type {
+  GetManyRequest,
+  GetManyResponse,
   GetResponse,
   OpenSnapshotRequest,
   OpenSnapshotResponse,
@@ -17,7 +19,7 @@ import { NO_BYTES, toLatin1 } from "../model/keys.js";
 import type { FrozenTable } from "./key-table.js";
 import type { MemoryKeyspace, MemoryKeyspaces } from "./memory-keyspaces.js";
 import { needsConsensus } from "./memory-quorum.js";
-import { PAGE_BYTES, PAGE_KEYS, pageOf, restOf } from "./memory-ranges.js";
+import { fetchPage, PAGE_BYTES, PAGE_KEYS, pageOf, restOf } from "./memory-ranges.js";
 import type { MemoryStore } from "./memory-store.js";
 import { checkKey, invalidField, Refusal, type RequestLimits } from "./refusal.js";
 
@@ -110,7 +112,13 @@ export class MemorySnapshots {
     return { results };
   }
 
-  scan(request: ScanSnapshotRequest): ScanSnapshotResponse {
+  scan(request: ScanSnapshotRequest, limits: RequestLimits): ScanSnapshotResponse {
+    if (request.fetch !== undefined)
+      return {
+        entries: [],
+        cursor: NO_BYTES,
+        fetched: this.#fetch(request, request.fetch, limits),
+      };
     const { cursor, reverse } = request;
     const { table, takenAtMs } = this.#tableOf(request);
     const span = spanOf(request.range);
@@ -118,6 +126,21 @@ export class MemorySnapshots {
       return { entries: [], cursor: NO_BYTES, counted: countStep(table, span, request.count) };
     const stored = span === undefined ? [] : table.within(restOf(span, cursor, reverse), reverse);
     return pageOf(stored, request, (one) => fromEntry(one.key, one, takenAtMs));
+  }
+
+  #fetch(
+    request: ScanSnapshotRequest,
+    { gets, ranges, scan }: GetManyRequest,
+    limits: RequestLimits,
+  ): GetManyResponse {
+    if (scan?.selection === undefined) throw invalidField("fetch", "needs a scan with a selection");
+    if (ranges.length > 0) throw invalidField("scan", "cannot be combined with ranges");
+    const keys = gets.map(({ key }) => key);
+    const { results } = this.read({ ...request, keys, keysOnly: false }, limits);
+    const usedBytes = results.reduce((sum, { value }) => sum + value.length, 0);
+    const page = fetchPage(this.#tableOf(request).table, scan, limits.maxResponseBytes - usedBytes);
+    const isWhole = page !== undefined && results.length === keys.length;
+    return isWhole ? { results, rangesDiffer: false, page } : { results: [], rangesDiffer: true };
   }
 
   #tableOf({ snapshotId, keyspace }: Pick<ReadSnapshotRequest, "snapshotId" | "keyspace">) {

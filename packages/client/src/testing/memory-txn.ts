@@ -111,8 +111,6 @@ export function getMany(
   const { store, keyspaces, limits } = state;
   const table = store.table(keyspaces.get(keyspace).number);
   if (scan && ranges.length > 0) throw invalidField("scan", "cannot be combined with ranges");
-  if (scan?.keysOnly && scan.fetchPrefix !== undefined)
-    throw invalidField("scan.keys_only", "cannot be combined with fetch_prefix");
   checkTogether(gets, limits, scan ? 1 : ranges.length);
   const rangesDiffer = ranges.some((range) => {
     const span = spanOf(range);

@@ -13,6 +13,7 @@ import {
   isAbortSignal,
   isError,
   isInsideCallback,
+  isInsideLiveFunction,
 } from "@titan/platform";
 import type { Key, TransactionCallback, TransactionOptions } from "../api/transaction.js";
 import { checkPositive, TRANSACTION_OPTIONS } from "../calls/call-options.js";
@@ -182,6 +183,7 @@ export class TransactionRunner {
     const { independent = false } = options;
     if (typeof independent !== "boolean") throw new TypeError("independent must be true or false");
     if (!independent && isInsideCallback(this.#writers.owner)) {
+      this.refuseInLiveFunction();
       const message =
         "transactions cannot be nested; pass tx to the inner function, " +
         "or call it after the outer transaction. " +
@@ -196,6 +198,13 @@ export class TransactionRunner {
     if (signal !== undefined && !isAbortSignal(signal))
       throw new TypeError("signal must be an AbortSignal");
     if (typeof readOnly !== "boolean") throw new TypeError("readOnly must be true or false");
+  }
+
+  /** Refuses a call that a live function makes past its `tx`, since its value would go stale. */
+  refuseInLiveFunction(): void {
+    if (!isInsideLiveFunction(this.#writers.owner)) return;
+    const message = "a live function can only read collections, and only through in(tx)";
+    throw this.#writers.error("TRANSACTION_MISUSED", message);
   }
 
   /**

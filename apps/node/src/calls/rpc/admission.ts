@@ -55,7 +55,7 @@ export function clientOf(caller: Pick<Caller, "user" | "address">): string {
 
 export class Admission {
   /** Set once the node is part of a cluster. */
-  quotas: Pick<Quotas, "admitCall"> | undefined;
+  quotas: Pick<Quotas, "admitCall" | "chargeCalls"> | undefined;
   memory: Pick<MemoryGovernor, "pace" | "isPacing"> | undefined;
   readonly answers: AnswerLimits | undefined;
   readonly #limits: AdmissionLimits;
@@ -121,6 +121,12 @@ export class Admission {
     if (!isCharged) this.#checkRates(client, request);
     this.#requests.add(client, 1);
     this.#bytes.add(client, bytes);
+  }
+
+  /** Counts the work of a request as further calls for the rate limits. */
+  charge(client: string, request: unknown, calls: number): void {
+    this.#limits.clientRates?.charge(client, calls);
+    this.quotas?.chargeCalls(request as { readonly keyspace?: string }, calls);
   }
 
   leave(bytes: number, client: string): void {

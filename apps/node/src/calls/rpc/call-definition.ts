@@ -41,6 +41,11 @@ export interface UnaryCall<Request, Response> extends CallRules<NoInfer<Request>
   readonly serve: (request: Request, scope: RequestScope) => Promise<Response>;
 }
 
+/** A response whose work counts as further calls for rate limits. The field is not sent. */
+export interface Charged {
+  readonly extraCalls?: number;
+}
+
 /** A call with a stream of responses. */
 export interface StreamCall<Request, Response> extends CallRules<Request> {
   readonly pacing: "scan" | "watch";

@@ -12,7 +12,7 @@ import { type RequestScope, timedOut } from "../../model/request-scope.js";
 import { endOf } from "../../model/waiting.js";
 import { type Admission, clientOf } from "./admission.js";
 import { timeoutWithin } from "./call-deadline.js";
-import type { AnyRules, CallRules, StreamCall, UnaryCall } from "./call-definition.js";
+import type { AnyRules, CallRules, Charged, StreamCall, UnaryCall } from "./call-definition.js";
 import { type CallMonitor, withTrace } from "./call-monitor.js";
 import { PutRuns } from "./put-runs.js";
 import type { RecentCalls } from "./recent-calls.js";
@@ -414,6 +414,8 @@ export class Calls {
           work.kind === "write" && bytes ? this.#admission.memory?.pace(bytes) : undefined;
         if (delay !== undefined) await delay;
         const answer = await this.#serve(work, request, withTrace(given, call));
+        const extraCalls = (answer as Charged | undefined)?.extraCalls ?? 0;
+        if (extraCalls > 0) this.#admission.charge(client, request, extraCalls);
         call?.end();
         recent?.record(startMs, false);
         return { type: "answer", answer };

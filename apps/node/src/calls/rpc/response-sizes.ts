@@ -5,6 +5,7 @@ import type {
   GetManyRequest,
   GetManyResponse,
   KeyValue,
+  ScanSnapshotResponse,
   TxnRequest,
   TxnResponse,
 } from "@titan/proto";
@@ -51,6 +52,11 @@ export const GET_MANY_RESULTS: ResponseSize<GetManyRequest, GetManyResponse> = {
     sum(results, ({ value }) => value.length + RESULT_BYTES) + sum(page?.rows ?? [], fetchedBytes),
   // A scan asks for all of its memory at once, so its need is known when it is refused.
   atMost: ({ gets, scan }, limits) => (scan ? 0 : mostOfGets(gets.length, limits)),
+};
+
+export const SNAPSHOT_PAGE: ResponseSize<unknown, ScanSnapshotResponse> = {
+  of: (response) =>
+    ENTRIES.of(response) + (response.fetched ? GET_MANY_RESULTS.of(response.fetched) : 0),
 };
 
 export const TXN_RESULTS: ResponseSize<TxnRequest, TxnResponse> = {

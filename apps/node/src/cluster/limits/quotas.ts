@@ -107,6 +107,12 @@ export class Quotas {
     });
   }
 
+  /** Counts further calls for a request that was admitted. */
+  chargeCalls({ keyspace }: { readonly keyspace?: string }, calls: number): void {
+    const limited = this.#byName.get(keyspace || DEFAULT_KEYSPACE);
+    limited?.rate.charge(limited.quota.maxRate, calls);
+  }
+
   get isEmpty(): boolean {
     return this.#byNumber.size === 0;
   }

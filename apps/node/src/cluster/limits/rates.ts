@@ -15,12 +15,19 @@ class TokenBucket {
     this.#tokens -= 1;
     return true;
   }
+
+  /** Takes tokens for work that is done. The debt is at most `MAX_DEBT_MS` of the rate. */
+  charge(tokens: number, perSecond: number): void {
+    this.#tokens = Math.max(this.#tokens - tokens, (-perSecond * MAX_DEBT_MS) / 1_000);
+  }
 }
 
+/** Bounds how long one costly call can delay the next ones, whose deadlines are a few seconds. */
+const MAX_DEBT_MS = 1_000;
 /** A bucket that was not used for this long is full, and can be forgotten. */
-const REFILL_MS = 1_000;
+const REFILL_MS = 1_000 + MAX_DEBT_MS;
 
-/** Enforces `--max-client-rate`. It remembers only the clients of the last two busy seconds. */
+/** Enforces `--max-client-rate`. It remembers only the clients of the last few busy seconds. */
 export class ClientRates {
   readonly #perSecond: number;
   readonly #clock: Pick<Clock, "monotonicMs">;
@@ -51,6 +58,11 @@ export class ClientRates {
       metadata: { limit },
     });
   }
+
+  /** Counts further calls for one that was admitted. */
+  charge(client: string, calls: number): void {
+    (this.#recent.get(client) ?? this.#earlier.get(client))?.charge(calls, this.#perSecond);
+  }
 }
 
 /**
@@ -68,6 +80,12 @@ export class KeyspaceRate {
   admit(maxRate: number, nowMs: number): boolean {
     this.#calls += 1;
     return maxRate === 0 || this.#bucket.take(this.#shareOf(maxRate), nowMs);
+  }
+
+  /** Counts further calls for one that was admitted. */
+  charge(maxRate: number, calls: number): void {
+    this.#calls += calls;
+    if (maxRate > 0) this.#bucket.charge(calls, this.#shareOf(maxRate));
   }
 
   endRound(elapsedMs: number, otherDemands: readonly number[]): void {

@@ -4,10 +4,13 @@
  */
 
 import { Buffer } from "node:buffer";
+import type { KeySpan } from "@titan/kv-common";
 import type { ScanAndFetch } from "../../model/kv/commit.js";
 import { MAX_KEY_BYTES } from "../../model/kv/limits.js";
 import type { ShardLayout } from "../../model/map/shard-layout.js";
 import type { ShardRange } from "../../shard/shard-replica.js";
+import { toKeySpan } from "../scan-range.js";
+import { shardsOfRange } from "../shard-table.js";
 
 export const ATTEMPTS = 3;
 /**
@@ -31,6 +34,34 @@ export interface Query {
   /** The shards of the range and of the request's keys. Fetched keys may be on others. */
   readonly shards: readonly number[];
   readonly responseBytes: number;
+}
+
+export function queryOf(
+  keyspace: number,
+  request: ScanAndFetch,
+  layout: ShardLayout,
+  responseBytes: number,
+): Query {
+  const span = toKeySpan(request);
+  const onlyKey = span && !request.keysOnly && !request.selection ? onlyKeyOf(span) : undefined;
+  const scanned = span && !onlyKey ? shardsOfRange(layout, request) : [];
+  const rangeShards = onlyKey ? [layout.shardOf(onlyKey)] : scanned;
+  return {
+    keyspace,
+    request,
+    layout,
+    onlyKey,
+    range: span && { keyspace, afterFrom: false, reverse: request.reverse, ...span },
+    rangeShards,
+    shards: [...new Set([...rangeShards, ...request.keys.map((key) => layout.shardOf(key))])],
+    responseBytes,
+  };
+}
+
+function onlyKeyOf({ from, to }: KeySpan): Uint8Array | undefined {
+  const isKey = from.length > 0 && from.length <= MAX_KEY_BYTES;
+  const isNext = to.length === from.length + 1 && to[from.length] === 0;
+  return isKey && isNext && from.every((byte, at) => byte === to[at]) ? from : undefined;
 }
 
 /** @returns the key that an entry with this value refers to, if there can be one */

@@ -5,7 +5,17 @@
  */
 
 import { traced } from "../../model/call-trace.js";
-import { flag, list, sizedBytes, struct, union, type ValueOf, varint } from "../../model/layout.js";
+import {
+  flag,
+  list,
+  sizedBytes,
+  struct,
+  text,
+  trailing,
+  union,
+  type ValueOf,
+  varint,
+} from "../../model/layout.js";
 import { takeMemory } from "../../model/memory-budget.js";
 import { type RequestScope, unlessCancelled } from "../../model/request-scope.js";
 import { peerCall } from "../../peer/peer-call.js";
@@ -36,6 +46,8 @@ const FETCH_STEP = struct({
   keys: list(struct({ shard: varint, key: sizedBytes }), 2),
   /** No further key is read once the values exceed this size. */
   maxBytes: varint,
+  /** For a selection: the sorted spans of store keys that the page depends on, instead of `range`. */
+  spans: trailing(list(struct({ from: text, to: text }), 2)),
 });
 export type FetchStep = ValueOf<typeof FETCH_STEP>;
 
@@ -92,7 +104,10 @@ export class FetchSteps {
     const passing = unlessCancelled(barriers, scope, "not-applied");
     const confirmed = await traced(scope, "raft.read", firstShard, passing);
     const keys = step.keys.map(({ key }) => key);
-    const footprint = { ...keysFootprint(range.keyspace, keys, false), spans: [spanOf(range)] };
+    const footprint = {
+      ...keysFootprint(range.keyspace, keys, false),
+      spans: step.spans ?? [spanOf(range)],
+    };
     const reading = scope.trace?.begin("store.read", firstShard);
     try {
       const isUnchanged = shards.every(({ shard, generation, revision }, at) => {

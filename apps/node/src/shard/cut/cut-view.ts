@@ -9,15 +9,26 @@ import type { ReadMemory } from "../../model/memory-budget.js";
 import { checkScope, type RequestScope } from "../../model/request-scope.js";
 import { sleep } from "../../model/waiting.js";
 import { toShardError } from "../replica-errors.js";
+import { listsDueKey } from "../shard-probes.js";
 import { readKeys, readPage } from "../shard-reads.js";
-import type { PageSize, ReadEntry, RowSource, ShardPage, ShardRange } from "../shard-replica.js";
+import type {
+  PageSize,
+  ProbedShard,
+  ReadEntry,
+  RowSource,
+  ShardPage,
+  ShardRange,
+} from "../shard-replica.js";
 import { RowScan } from "../shard-scan.js";
+import { storeRange } from "../state/buffered-store.js";
+import { expiryOf } from "../state/stored-record.js";
+import { isInside } from "../store/overlay-view.js";
 import type { KeyRange, StoreReader } from "../store/shard-store.js";
 import type { CountPosition, CountStep } from "./cut-count.js";
 import type { CutStore } from "./cut-store.js";
 import { type ShardCut, viewLost } from "./cut-types.js";
 
-export class CutView {
+export class CutView implements ProbedShard {
   readonly shard: number;
   readonly revision: number;
   /** The shard's clock at the cut, which decides what has expired. */
@@ -58,6 +69,21 @@ export class CutView {
       open: (request) => new RowScan({ machine: this.#state(), shardClock }, request),
       pause: () => sleep(this.#clock, 0),
     };
+  }
+
+  keys(): StoreReader {
+    return this.#state().db;
+  }
+
+  mayHaveDueKey(range: ShardRange): boolean {
+    const store = this.keys();
+    const stored = storeRange(range);
+    // The index of expiries does not have the overlay's writes yet.
+    const isDue = (key: Uint8Array): boolean => {
+      const record = isInside(key, stored) ? store.getSync(key) : undefined;
+      return record !== undefined && expiryOf(record) > 0 && expiryOf(record) <= this.nowMs;
+    };
+    return this.#records.overlayKeys.some(isDue) || listsDueKey(store, range, this.nowMs);
   }
 
   /** The store keys that committed transactions had yet to write or delete. */

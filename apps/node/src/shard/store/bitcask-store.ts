@@ -9,7 +9,7 @@ import {
   type Snapshot,
   verify,
 } from "@titan/bitcask";
-import { type InternalOptions, PREFETCH } from "@titan/bitcask/internal";
+import { type InternalOptions, PREFETCH, probeIndex } from "@titan/bitcask/internal";
 import type { FileSystem } from "@titan/platform";
 import { removeTree } from "./shard-directory.js";
 import type { ShardStore, StoreChange } from "./shard-store.js";
@@ -42,6 +42,7 @@ export async function openShardStore(path: string, options: StoreOptions): Promi
     ...(options.index === "disk" && { prefetch: (keys) => db[PREFETCH](keys) }),
     keysSync: (range) => db.keysSync(range),
     entriesSync: (range) => db.entriesSync(range),
+    probe: (probe, reverse) => probeIndex(db, probe, reverse),
     batch: (changes, durability) => db.batch(changes, durability),
     sync: () => db.sync(),
     snapshot: () => db.snapshot(),

@@ -2,10 +2,12 @@
  * Combines a frozen view of a store with changes that are not in the store, such as buffered writes.
  */
 
+import { countBefore } from "../../model/collections.js";
 import { toMapKey } from "../../model/kv/keyspace.js";
 import type { KeyRange, PartialCount, StoreChange, StoreView } from "./shard-store.js";
+import { probeWithChanges, rangeOfProbe } from "./store-probes.js";
 
-/** A view that behaves as `base`, except for the methods in `overrides` and `countPart`. */
+/** A view that behaves as `base`, except for the methods in `overrides`, `countPart` and `probe`. */
 export function derivedView(base: StoreView, overrides: Partial<StoreView>): StoreView {
   return {
     getSync: (key) => base.getSync(key),
@@ -77,6 +79,13 @@ export function overlayView(base: StoreView, changes: readonly StoreChange[]): S
         (part) => base.entriesSync(part),
         (key, value) => ({ key, value }),
       ),
+    probe(probe, reverse) {
+      const { gte, lt } = rangeOfProbe(probe, reverse);
+      const indexOf = (bound: Uint8Array | undefined): number =>
+        countBefore(sorted, ({ key }) => Buffer.compare(key, bound as Uint8Array) < 0);
+      const inside = sorted.slice(indexOf(gte), indexOf(lt));
+      return probeWithChanges(base, reverse ? inside.reverse() : inside, probe, reverse);
+    },
     ...(countBase && { countPart: async (range) => withChanges(range, await countBase(range)) }),
   });
 }

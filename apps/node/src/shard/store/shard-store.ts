@@ -1,6 +1,7 @@
 /** The storage engine as a shard sees it. `store-errors.ts` classifies what these methods throw. */
 
 import type { IndexStats } from "@titan/bitcask";
+import type { Probe, Probed } from "@titan/kv-common";
 
 export interface KeyRange {
   readonly gt?: Uint8Array | undefined;
@@ -23,7 +24,16 @@ export interface StoreReader {
   has(key: Uint8Array): boolean;
   keysSync(range: KeyRange): Iterable<Uint8Array>;
   entriesSync(range: KeyRange): Iterable<{ readonly key: Uint8Array; readonly value: Uint8Array }>;
+  /**
+   * Answers a probe from the index, without copying the keys that it passes. Views that must examine
+   * each key do not have this method; see `store-probes.ts`.
+   * @returns undefined if that would block for long
+   */
+  probe?(probe: StoreProbe, reverse: boolean): Probed | undefined;
 }
+
+/** A probe of a selection, whose head begins with the keyspace's number. */
+export type StoreProbe = Omit<Probe, "shard">;
 
 export interface PartialCount {
   readonly count: number;

@@ -8,20 +8,43 @@ export const SOURCE = join(manifest, "../src");
 export const LIVE_BUGS = [
   {
     name: "a page is read in two parts",
-    file: "records/live/shared-query.ts",
-    before: 'const result = await read(this.plan, { after: undefined, limit, kind: "page" });',
+    file: "records/live/live-page.ts",
+    before:
+      "const result = await pageReader(context, scope, target)({ ...plan, options }, wanted);",
     after: `
-      const head = await read(this.plan, { after: undefined, limit: 1, kind: "page" });
+      const read = pageReader(context, scope, target);
+      const head = await read({ ...plan, options }, { after: undefined, limit: 1, kind: "page" });
       const rest = { after: head.last, limit: limit - 1, kind: "page" };
-      const tail = head.last && (await read({ ...this.plan, after: head.last }, rest));
-      const result = tail ? { rows: [...head.rows, ...tail.rows], last: tail.last } : head;`,
+      const tail = head.last && (await read({ ...plan, options, after: head.last }, rest));
+      const result = tail ? { ...head, rows: [...head.rows, ...tail.rows], last: tail.last } : head;`,
     breaks: "every page was once stored",
   },
   {
     name: "views are not read again after a gap in the watch",
-    file: "records/live/collection-feed.ts",
-    before: "this.readSets.invalidateAll();",
+    file: "records/live/collection-watch.ts",
+    before: "this.#readSets.onChange(this.#context.layout.definitionKey, true);",
     after: "",
     breaks: "the last page is current",
+  },
+  {
+    name: "a function misses the change of a record on its page",
+    file: "records/live/noted-reads.ts",
+    before: "reads.addKey(fetchPrefix + value);",
+    after: ";",
+    breaks: "the last page is current",
+  },
+  {
+    name: "a function's value mixes two instants",
+    file: "records/live/live-run.ts",
+    before: "get: async (key) => (await keyLimit.read(tx, [key]))[0],",
+    after: `get: (key) => tx.get(key).then(() => this.#site.store.transaction((own) => own.get(key), { independent: true })),`,
+    breaks: "every page was once stored",
+  },
+  {
+    name: "a merge returns a record twice",
+    file: "records/plans/merged-plans.ts",
+    before: 'isOnArray && !isUnique ? "any" : "each"',
+    after: '"each"',
+    breaks: "every page was once stored",
   },
 ] as const;

@@ -1,4 +1,4 @@
-import type { CallOptions } from "@titan/kv-common";
+import type { CallOptions, Probed } from "@titan/kv-common";
 import { checkKey } from "../../model/bytes.js";
 import type { KeyedEntry } from "../../model/entries.js";
 import { rejection } from "../../model/errors.js";
@@ -6,6 +6,7 @@ import type { ReadOptions, ScanOptions } from "../../model/options.js";
 import { toArray, toOnDamage, toReadLimits } from "../call-arguments.js";
 import { limitWait } from "../call-deadline.js";
 import type { Store } from "../store.js";
+import type { KeyProbeRequest } from "./key-probes.js";
 import type { RecordReader } from "./record-reader.js";
 import { type CountedKeys, FrozenView, Scans } from "./scan.js";
 
@@ -126,6 +127,11 @@ export class Snapshot {
   /** @internal As `count`, with the key after which another call can continue. Nodes use it. */
   countPart(options?: ScanOptions): Promise<CountedKeys> {
     return this.#scans.countPart(options);
+  }
+
+  /** @internal Answers a probe of a selection, unless that would block for long. Nodes use it. */
+  probe(probe: KeyProbeRequest, reverse: boolean): Probed | undefined {
+    return this.#scans.probe(probe, reverse);
   }
 
   /** As {@link Bitcask.entriesSync}. */

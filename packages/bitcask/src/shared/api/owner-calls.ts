@@ -60,11 +60,14 @@ export function ownerBackend(handle: Handle): ByteBackend {
     },
     scanAndFetch(request, options) {
       const backend = new SharedBackend(handle, "never", false);
-      const read = (call: TransactionCall) => backend.scanAndFetch(request, call);
+      const read = (call: TransactionCall) => backend.fetch(request, call);
       const reader = { read, release: () => backend.release() };
       return handle.membership.transactions.scanAndFetch(reader, options);
     },
-    watch: (coding, options) => new SharedWatch(handle, coding, options),
+    watch(coding, options) {
+      handle.membership.transactions.refuseInLiveFunction();
+      return new SharedWatch(handle, coding, options);
+    },
     txn: (request, options) => transact(handle, request, options),
     increment(codec, key, delta, options) {
       if (constrainsCounters(codec))

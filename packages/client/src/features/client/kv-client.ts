@@ -166,7 +166,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   }
 
   async put(key: Key, value: V, options?: api.PutOptions): Promise<api.WriteResult> {
-    checkOptions(options, PUT_OPTIONS, "put()");
+    this.checkCall(options, PUT_OPTIONS, "put()");
     const request = this.codec.put(key, value, options?.ttlMs, writeQuorum(options));
     const policy = options?.retryUnknown === true ? REPEATABLE_WRITE : undefined;
     const { answer } = await this.shared.caller.call("put", request, options, policy);
@@ -174,14 +174,14 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   }
 
   async get(key: Key, options?: api.GetOptions): Promise<V | undefined> {
-    checkOptions(options, READ_OPTIONS, "get()");
+    this.checkCall(options, READ_OPTIONS, "get()");
     const bytes = keyToBytes(key);
     const { answer } = await this.read(bytes, options);
     return answer.found ? this.codec.decode(answer.value, bytes) : undefined;
   }
 
   async has(key: Key, options?: api.GetOptions): Promise<boolean> {
-    checkOptions(options, READ_OPTIONS, "has()");
+    this.checkCall(options, READ_OPTIONS, "has()");
     return (await this.read(keyToBytes(key), options)).answer.found;
   }
 
@@ -190,7 +190,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     options?: api.GetOptions & api.DecodeOptions & api.ConsistentOption,
   ): Promise<(V | undefined)[]> {
     options ??= {};
-    checkOptions(options, GET_MANY_OPTIONS, "getMany()");
+    this.checkCall(options, GET_MANY_OPTIONS, "getMany()");
     const valueOf = this.codec.resultDecoder(options);
     const consistent = options.consistent ?? false;
     if (typeof consistent !== "boolean") throw new TypeError("consistent must be true or false");
@@ -209,7 +209,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     options?: api.PutOptions,
   ): Promise<void> {
     options ??= {};
-    checkOptions(options, PUT_OPTIONS, "putMany()");
+    this.checkCall(options, PUT_OPTIONS, "putMany()");
     const quorum = writeQuorum(options);
     const prepare = (entry: api.PutEntry<V>): PutRequest => {
       checkOptions(entry, ENTRY_FIELDS, "an entry of putMany()");
@@ -222,14 +222,14 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   }
 
   async getEntry(key: Key, options?: api.GetOptions): Promise<api.Entry<V, K> | undefined> {
-    checkOptions(options, READ_OPTIONS, "getEntry()");
+    this.checkCall(options, READ_OPTIONS, "getEntry()");
     const bytes = keyToBytes(key);
     const { found, value, revision, ttlMs, versions } = (await this.read(bytes, options)).answer;
     return found ? this.codec.entry({ key: bytes, value, revision, ttlMs, versions }) : undefined;
   }
 
   async delete(key: Key, options?: api.DeleteOptions): Promise<boolean> {
-    checkOptions(options, DELETE_OPTIONS, "delete()");
+    this.checkCall(options, DELETE_OPTIONS, "delete()");
     const { keyspace } = this.shared;
     const quorum = writeQuorum(options);
     const request = { key: keyToBytes(key), keyspace, writeId: undefined, quorum };
@@ -242,7 +242,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     operations: readonly api.BatchOperation<V>[],
     options?: api.BatchOptions,
   ): Promise<api.BatchResult> {
-    checkOptions(options, BATCH_OPTIONS, "batch()");
+    this.checkCall(options, BATCH_OPTIONS, "batch()");
     const request = this.codec.batch(operations, options?.allowNonAtomic);
     request.quorum = writeQuorum(options);
     if (request.operations.length === 0) {
@@ -258,12 +258,12 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     request: api.CasRequest<V>,
     options?: api.CallOptions,
   ): Promise<api.CasResult<V, K>> {
-    checkOptions(options, CALL_OPTIONS, "cas()");
+    this.checkCall(options, CALL_OPTIONS, "cas()");
     return cas(this.shared, key, request, options);
   }
 
   async txn(request: api.TxnRequest<V>, options?: api.CallOptions): Promise<api.TxnResult<V, K>> {
-    checkOptions(options, CALL_OPTIONS, "txn()");
+    this.checkCall(options, CALL_OPTIONS, "txn()");
     return txn(this.shared, request, options);
   }
 
@@ -272,7 +272,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   }
 
   async snapshot(options?: api.CallOptions): Promise<Snapshot<V, K>> {
-    checkOptions(options, CALL_OPTIONS, "snapshot()");
+    this.checkCall(options, CALL_OPTIONS, "snapshot()");
     const { snapshots, keyspace } = this.shared;
     return new ClientSnapshot(await snapshots.open(keyspace, options), this.settings);
   }
@@ -282,47 +282,47 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     delta = 1,
     options?: api.IncrementOptions,
   ): Promise<api.IncrementResult> {
-    checkOptions(options, INCREMENT_OPTIONS, "increment()");
+    this.checkCall(options, INCREMENT_OPTIONS, "increment()");
     return increment(this.shared, key, delta, options);
   }
 
   async update(key: Key, change: Change<V>, options?: api.UpdateOptions): Promise<V | undefined> {
-    checkOptions(options, WRITE_OPTIONS, "update()");
+    this.checkCall(options, WRITE_OPTIONS, "update()");
     return update(this.shared, key, change, options);
   }
 
   async expire(key: Key, ttlMs: number, options?: api.CallOptions): Promise<boolean> {
-    checkOptions(options, CALL_OPTIONS, "expire()");
+    this.checkCall(options, CALL_OPTIONS, "expire()");
     return this.setTtl(key, checkInteger(ttlMs, "ttlMs", 1), options);
   }
 
   async persist(key: Key, options?: api.CallOptions): Promise<boolean> {
-    checkOptions(options, CALL_OPTIONS, "persist()");
+    this.checkCall(options, CALL_OPTIONS, "persist()");
     return this.setTtl(key, 0, options);
   }
 
   take(options: TakeOptions): Promise<api.Entry<V, K>[]> {
-    return take(this.shared, options);
+    return take(this.callable(), options);
   }
 
   deleteRange(options: DeleteRangeOptions): Promise<number> {
-    return deleteRange(this.shared, options);
+    return deleteRange(this.callable(), options);
   }
 
   count(options?: CountOptions): Promise<number> {
-    return count(this.shared, options);
+    return count(this.callable(), options);
   }
 
   entries(options?: api.WithQuorum<RangeOptions>): AsyncIterableIterator<api.Entry<V, K>> {
-    return readRange(this.shared, "entries", options, (found) => this.codec.entry(found));
+    return readRange(this.callable(), "entries", options, (found) => this.codec.entry(found));
   }
 
   keys(options?: api.WithQuorum<RangeOptions>): AsyncIterableIterator<K> {
-    return readRange(this.shared, "keys", options, ({ key }) => this.codec.key(key));
+    return readRange(this.callable(), "keys", options, ({ key }) => this.codec.key(key));
   }
 
   values(options?: api.WithQuorum<RangeOptions>): AsyncIterableIterator<V> {
-    return readRange(this.shared, "values", options, ({ key, value }) =>
+    return readRange(this.callable(), "values", options, ({ key, value }) =>
       this.codec.decode(value, key),
     );
   }
@@ -337,7 +337,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   scan(
     options: api.WithQuorum<ScanOptions> = {},
   ): AsyncIterable<api.KeyEntry<K> | api.Entry<V, K>> {
-    checkOptions(options, SCAN_OPTIONS, "scan()");
+    this.checkCall(options, SCAN_OPTIONS, "scan()");
     const toRow = (found: KeyValue) =>
       options.keysOnly ? this.codec.keyEntry(found) : this.codec.entry(found);
     const source = ClientSnapshot.sourceOf(options, this.shared.keyspace) ?? this.shared;
@@ -351,13 +351,13 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   watch(options?: WatchOptions): Watch<WatchEvent<V, K> | KeyWatchEvent<K>>;
   watch(options: WatchOptions = {}): Watch<KeyWatchEvent<K> | WatchEvent<V, K>> {
     checkWatchOptions(options, WATCH_OPTIONS);
-    return new EventWatch<V, K>(this.shared, options ?? {});
+    return new EventWatch<V, K>(this.callable(), options ?? {});
   }
 
   async mirror(options: MirrorOptions = {}): Promise<Mirror<V>> {
     // The mirror uses string keys, because a Map would compare byte arrays by identity.
     const view = new KvClient<V, string>(this.shared, { ...this.settings, keys: "string" });
-    return LiveMirror.open(view.shared, options);
+    return LiveMirror.open(view.callable(), options);
   }
 
   async lock(key: Key, options: LockOptions = {}): Promise<Lock> {
@@ -453,12 +453,23 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     await this.close();
   }
 
+  /** The view for a call on keys, which a live function must not make. */
+  private callable(): View<V, K> {
+    this.shared.transactions.refuseInLiveFunction();
+    return this.shared;
+  }
+
+  private checkCall(options: unknown, names: object, call: string): void {
+    this.callable();
+    checkOptions(options, names, call);
+  }
+
   private async locking<Result>(
     key: Key,
     options: LockOptions,
     takeLock: (request: LockRequest, scope: CallScope, deps: LockDeps) => Promise<Result>,
   ): Promise<Result> {
-    checkOptions(options, WRITE_OPTIONS, "lock()");
+    this.checkCall(options, WRITE_OPTIONS, "lock()");
     const request = { key: retainKey(key), ttlMs: leaseTtlOf(options) };
     const scope = this.shared.caller.openScope(options);
     try {

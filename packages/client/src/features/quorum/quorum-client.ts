@@ -93,6 +93,7 @@ export class QuorumClient<V, K extends Key> implements api.QuorumKeyspace<V, K> 
   entries(
     options: api.QuorumRangeOptions = {},
   ): AsyncIterableIterator<api.Versions<V> & { readonly key: K }> {
+    this.#view.transactions.refuseInLiveFunction();
     return readRange(
       this.#view,
       "entries",
@@ -138,7 +139,8 @@ export class QuorumClient<V, K extends Key> implements api.QuorumKeyspace<V, K> 
   }
 
   async #read(key: Uint8Array, options: CallOptions & QuorumOptions): Promise<Versions> {
-    const { caller, keyspace } = this.#view;
+    const { caller, keyspace, transactions } = this.#view;
+    transactions.refuseInLiveFunction();
     const request = { key, keyspace, read: undefined, quorum: this.#message(options) };
     const { answer } = await caller.call("get", request, options);
     return this.#require(answer.versions, "not-applied");

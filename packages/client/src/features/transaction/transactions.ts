@@ -84,6 +84,11 @@ export class Transactions {
     return tracerOf(interceptors)?.traceTransaction(keyspace || undefined, run) ?? run();
   }
 
+  /** See `TransactionRunner.refuseInLiveFunction`. */
+  refuseInLiveFunction(): void {
+    this.#runner.refuseInLiveFunction();
+  }
+
   scanAndFetch(
     keyspace: string,
     request: FetchRequest,

@@ -11,6 +11,7 @@
  * and does not hold it.
  */
 import type { KeyValueStore } from "@titan/kv-common";
+import { unfollowed } from "./escapes.js";
 
 /** Keys up to this size are assumed to fit every store that can hold a collection. */
 const SHORT_KEY_BYTES = 64;
@@ -53,7 +54,7 @@ export class KeyLimit {
     work: (source: Source) => Promise<R>,
   ): Promise<R> {
     if (!keys.some((key) => this.isDoubtful(key))) return work(source);
-    return this.#impossible(keys).then((impossible) => {
+    return unfollowed(() => this.#impossible(keys)).then((impossible) => {
       const getMany = async (wanted: string[]): Promise<Texts> => {
         const texts = await source.getMany(wanted.filter((key) => !impossible.has(key)));
         let next = 0;

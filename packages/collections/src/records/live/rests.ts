@@ -1,6 +1,6 @@
 /**
  * Throttles live queries while writes keep coming. A query that becomes outdated again soon after a
- * read pauses, or *rests*, before its next read. The queries of a collection share one rest, and
+ * read pauses, or *rests*, before its next read. The queries of a lane share one rest, and
  * each query lengthens it. So the fraction of time spent on reading does not grow with the number
  * of queries. A short burst of reads causes no rest, since it costs little, and a test expects the
  * page of each write at once.

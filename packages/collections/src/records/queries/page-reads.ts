@@ -1,5 +1,4 @@
 /** Reads the rows of a query, in pages or parts that each show one instant. */
-import { scanAndFetchOf } from "@titan/kv-common";
 import type { RecordOptions } from "../../model/api.js";
 import {
   BoundedReader,
@@ -16,11 +15,12 @@ import {
   yieldToEventLoop,
 } from "../context/context.js";
 import type { Scope } from "../context/scopes.js";
-import { entriesWith, type FindPending } from "../plans/pending-entries.js";
+import type { FindPending } from "../plans/pending-entries.js";
 import type { QueryPlan, QueryTarget } from "../plans/query-plan.js";
-import { markProvisional, storeRows } from "./provisional-rows.js";
+import { markProvisional, settleRows, storeRows } from "./provisional-rows.js";
 import { checkBounds } from "./query-bounds.js";
-import { fetchRows, MAX_ROWS, type Wanted } from "./query-fetch.js";
+import { entriesOf, MAX_ROWS, skipEntries } from "./query-entries.js";
+import { fetchRows, type PageRows, type Wanted } from "./query-fetch.js";
 import {
   type Entry,
   firstOfEachRecord,
@@ -28,7 +28,7 @@ import {
   type Row,
   type Rows,
   readyIndex,
-  storedRange,
+  toKeyRows,
   toRows,
 } from "./query-rows.js";
 import { readUnique } from "./unique-lookups.js";
@@ -43,23 +43,24 @@ export const LARGEST_PAGE = 800;
  */
 export const PAGE_BYTES = 2 ** 30;
 
-export type PageReader = (plan: QueryPlan, wanted: Wanted) => Promise<Rows>;
+export type PageReader = (plan: QueryPlan, wanted: Wanted) => Promise<PageRows>;
 
 /** Reads in one call where that is possible, and otherwise in a transaction. */
 export function pageReader(context: Context, scope: Scope, target: QueryTarget): PageReader {
+  const querying = { context, scope, target };
   const inTransaction = (
     plan: QueryPlan,
     wanted: Wanted,
     options: RecordOptions,
     findPending?: FindPending,
-  ): Promise<Rows> => {
-    const { after, limit, kind } = wanted;
-    const work = async (tx: TextTransaction): Promise<Rows> => {
+  ): Promise<PageRows> => {
+    const { kind } = wanted;
+    const work = async (tx: TextTransaction): Promise<PageRows> => {
       const reading = await begin(context, tx, target, plan, findPending);
-      if (kind === "unique") return readUnique(reading, target);
-      return kind === "page"
-        ? readPage(reading, limit)
-        : readPart(reading, after, limit, READ_BYTES);
+      const { rows, last } = await (kind === "unique"
+        ? readUnique(reading, target)
+        : readRows(reading, wanted));
+      return { start: reading.start, rows, last };
     };
     if (kind !== "unique" || findPending) return scope.snapshot(work, options);
     return scope.lookUp(work, options);
@@ -68,14 +69,14 @@ export function pageReader(context: Context, scope: Scope, target: QueryTarget):
     plan: QueryPlan,
     wanted: Wanted,
     findPending?: FindPending,
-  ): Promise<Rows> => {
+  ): Promise<PageRows> => {
     if (findPending) return inTransaction(plan, wanted, plan.options, findPending);
-    const call = scope.isShared ? undefined : scanAndFetchOf(context.store);
-    const fetched = call ? await fetchRows({ context, target, call }, plan, wanted) : plan;
+    const call = scope.fetcher();
+    const fetched = call ? await fetchRows(querying, call, plan, wanted) : plan;
     return "rows" in fetched ? fetched : inTransaction(plan, wanted, fetched.options);
   };
   return async (plan, wanted) => {
-    let found: Rows;
+    let found: PageRows;
     for (let attempt = 0; ; attempt++) {
       found = await target.whenCurrent(
         scope,
@@ -83,14 +84,20 @@ export function pageReader(context: Context, scope: Scope, target: QueryTarget):
         (findPending) => read(plan, wanted, findPending),
         plan.isLookup ? hasRow : undefined,
       );
+      if (wanted.keysOnly === true) break;
+      if (scope.live !== undefined) {
+        // Reading the snapshot again would give the same rows.
+        if (!(await settleRows(querying, plan, found.rows))) scope.live.repeat();
+        break;
+      }
       const provisional = markProvisional(context, found.rows);
       // Limit the attempts, because an older program may keep writing outdated records.
       if (provisional.length === 0 || attempt === SETTLE_ATTEMPTS) break;
-      if (await storeRows({ context, scope, target }, plan, provisional)) break;
+      if (await storeRows(querying, plan, provisional)) break;
     }
     if (wanted.kind !== "unique" && wanted.after === plan.after) {
       const ends = [found.rows[0]?.position, found.rows.at(-1)?.position];
-      await checkBounds({ context, scope, target }, plan, ends);
+      await checkBounds(querying, plan, ends);
     }
     return found;
   };
@@ -114,9 +121,51 @@ export async function begin(
   return { context, tx, plan, definition, index, pending, start };
 }
 
-async function readPage(reading: Reading, limit: number): Promise<Rows> {
+async function readRows(reading: Reading, wanted: Wanted): Promise<Rows> {
+  const { context, tx, plan, index } = reading;
+  const { limit, kind, keysOnly = false } = wanted;
+  const skips = wanted.after === undefined && plan.offset > 0;
+  // Entries can stand for their records unless they may repeat, or a write has bypassed the collection.
+  const trustsEntries =
+    (skips || keysOnly) &&
+    !plan.mayRepeat &&
+    (index === undefined || (await tx.get(context.layout.unverifiedKey)) === undefined);
+  let { after } = wanted;
+  if (skips) after = await (trustsEntries ? skipEntries(reading, tx) : skipRecords(reading));
+  if (skips && after === undefined) return { rows: [], last: undefined };
+  if (kind === "page") return readPage(reading, after, limit);
+  return keysOnly && trustsEntries
+    ? readKeys(reading, after, limit)
+    : readPart(reading, after, limit, READ_BYTES);
+}
+
+/** @returns the position of the last row that the offset leaves out, or undefined if there are fewer */
+async function skipRecords(reading: Reading): Promise<string | undefined> {
+  let left = reading.plan.offset;
+  for (let after: string | undefined; ; await yieldToEventLoop()) {
+    const { rows, last } = await readPart(
+      reading,
+      after,
+      Math.min(2 * left, LARGEST_PAGE),
+      READ_BYTES,
+    );
+    if (rows.length >= left || last === undefined) return rows[left - 1]?.position;
+    [left, after] = [left - rows.length, last];
+  }
+}
+
+async function readKeys(reading: Reading, after: string | undefined, limit: number): Promise<Rows> {
+  const found: Entry[] = [];
+  const values = reading.index?.stored.unique === true ? "text" : "none";
+  for await (const { key, value } of entriesOf(reading, reading.tx, after, limit + 1, values))
+    found.push({ key: textOf(key), value: values === "none" ? "" : textOf(value) });
+  const rows = toKeyRows(reading, found.slice(0, limit));
+  return { rows, last: found.length > limit ? rows.at(-1)?.position : undefined };
+}
+
+async function readPage(reading: Reading, from: string | undefined, limit: number): Promise<Rows> {
   const { mayRepeat } = reading.plan;
-  let { after } = reading.plan;
+  let after = from;
   const rows: Row[] = [];
   const reader = new BoundedReader(LARGEST_READ);
   // If a record can match several times, one extra row is needed to know whether another page
@@ -150,13 +199,12 @@ export async function readPart(
   const { context, tx, index, start } = reading;
   const found: Entry[] = [];
   let [bytes, last]: [number, Entry | undefined] = [0, undefined];
-  const range = storedRange(reading, after, limit + 1);
-  for await (const { key, value } of entriesWith(reading.pending, tx, range)) {
+  for await (const { key, value } of entriesOf(reading, tx, after, limit + 1, "text")) {
     if (found.length === limit || bytes >= maxBytes) {
       last = found.at(-1);
       break;
     }
-    found.push({ key: textOf(key), value });
+    found.push({ key: textOf(key), value: textOf(value) });
     bytes += value.length;
   }
   let entries = firstOfEachRecord(reading, found);

@@ -18,8 +18,9 @@ import {
   SEPARATOR,
 } from "../../format/key-values.js";
 import { CollectionError, show } from "../../model/errors.js";
-import { isInRange, type Querying, type QueryPlan, typeAt } from "../plans/query-plan.js";
-import { coerced, probe } from "../writes/coerced-keys.js";
+import { planAt, split } from "../plans/merged-plans.js";
+import { isInRange, isWithin, type Querying, type QueryPlan, typeAt } from "../plans/query-plan.js";
+import { coerced, coercionOf, probe } from "../writes/coerced-keys.js";
 import { readyIndex, storedRange } from "./query-rows.js";
 
 const TYPES = new Map([
@@ -48,6 +49,19 @@ function typesOf(field: Field): Set<string> {
   return known.get(field) ?? (known.set(field, new Set()).get(field) as Set<string>);
 }
 
+/** Stands for the position of a match that is not known. It suffices unless {@link needsMatch}. */
+export const SOME_MATCH = "";
+
+/** Whether a read's bounds may be dates in another form, so that their check needs a real position. */
+export function needsMatch({ type, bounds }: QueryPlan): boolean {
+  return (
+    type === "#s:" &&
+    bounds.some(
+      ({ name, value }) => name !== "startsWith" && !ISO_BOUND.test(String(jsonOf(value))),
+    )
+  );
+}
+
 /**
  * Throws if a bound or prefix has another type or form than the stored values.
  * @param positions some positions that the query has matched, usually the first and the last
@@ -60,13 +74,85 @@ export async function checkBounds(
   positions: readonly (string | undefined)[],
   isDeletion: boolean = false,
 ): Promise<void> {
-  const { base, bounds, values } = plan;
+  if (plan.merge !== undefined) return checkMerged(querying, plan, positions, isDeletion);
   // A query with a cursor was checked with its first page, unless that had values of other types.
   if (plan.after !== undefined && isInRange(plan, plan.after)) return;
+  if (positions[0] === undefined && plan.base !== "") await checkPrefix(querying, plan);
+  if (plan.bounds.length > 0) await checkRange(querying, plan, positions, isDeletion);
+}
+
+/**
+ * Checks each range of `anyOf` or `allOf`, since the matches of one say nothing about the others.
+ * Their values may change between pages, so a cursor is no exception. Most ranges need no read.
+ */
+async function checkMerged(
+  querying: Querying,
+  plan: QueryPlan,
+  positions: readonly (string | undefined)[],
+  isDeletion: boolean,
+): Promise<void> {
+  const { context, scope, target } = querying;
+  const { bases, match } = plan.merge as NonNullable<QueryPlan["merge"]>;
+  const field = plan.bounds.length > 0 ? target.fields[plan.values.length] : undefined;
+  const matched = positions.flatMap((one) =>
+    one ? [{ base: split(plan, one)[0], position: one }] : [],
+  );
+  if (field && positions[0] !== undefined) typesOf(field).add(plan.type);
+  for (const { base } of matched)
+    for (const [at, value] of bases.get(base)?.entries() ?? [])
+      typesOf(target.fields[at] as Field).add(typeOf(value));
+  const coerce = await coercionOf(
+    context,
+    pathsOf(querying).slice(0, plan.values.length),
+    plan.options,
+  );
+  const mayMisreadDates = needsMatch(plan) || (isDeletion && plan.type === "#s:");
+  let hasEntries = positions[0] !== undefined;
+  for (const [base, values] of bases) {
+    const hasOtherForm =
+      coerce(values) !== undefined ||
+      values.some((value, at) => mayHaveOtherType(target.fields[at] as Field, value));
+    const hasDoubtfulBound =
+      field !== undefined && (mayMisreadDates || !typesOf(field).has(plan.type));
+    if (!hasOtherForm && !hasDoubtfulBound) continue;
+    const all = { prefix: startOf(querying, plan) + SEPARATOR, limit: 1 };
+    hasEntries ||= (await scope.scan(all, plan.options, true)).length > 0;
+    if (!hasEntries) return;
+    const single = planAt(plan, base);
+    const own = matched.filter((one) => one.base === base).map(({ position }) => position);
+    // A value is not missed if `anyOf` also has its stored form.
+    const isMissed = async (other: string): Promise<boolean> =>
+      (match === "all" || !bases.has(other)) && !(await hasEntry(querying, single));
+    if (hasOtherForm && own.length === 0) await checkPrefix(querying, single, isMissed);
+    if (hasDoubtfulBound) await checkRange(querying, single, own, isDeletion);
+  }
+}
+
+/** Whether the field may hold this value as another type, as it may hold 7 for "7". */
+function mayHaveOtherType(field: Field, value: unknown): boolean {
+  if (value === null) return false;
+  const type = typeof value === "string" ? "#s:" : typeOf(value);
+  if (typesOf(field).has(type)) return false;
+  return [...TYPES.keys()].some(
+    (other) => other !== type && converted(value, other, true) !== undefined,
+  );
+}
+
+async function hasEntry(querying: Querying, plan: QueryPlan): Promise<boolean> {
+  const range = storedRange({ start: startOf(querying, plan), plan }, undefined, 1);
+  return (await querying.scope.scan(range, plan.options, true)).length > 0;
+}
+
+async function checkRange(
+  querying: Querying,
+  plan: QueryPlan,
+  positions: readonly (string | undefined)[],
+  isDeletion: boolean,
+): Promise<void> {
+  const { base, bounds, values } = plan;
   const hasMatch = positions[0] !== undefined;
-  if (!hasMatch && base !== "") await checkPrefix(querying, plan);
   const field = querying.target.fields[values.length];
-  if (field === undefined || bounds.length === 0) return;
+  if (field === undefined) return;
   if (hasMatch) typesOf(field).add(plan.type);
   if (hasMatch && plan.type !== "#s:") return;
   const parts = positions.flatMap((one) => one?.slice(base.length) ?? []);
@@ -117,7 +203,7 @@ async function otherTypeOf(
     type === "#s:"
       ? converted(value, found) !== undefined || DATE_TEXT.test(String(jsonOf(value)))
       : found === "#s:" && converted(decodeParts(part)[0], type) !== undefined;
-  return isOtherForm || isInRange(plan.untyped, base + part) ? TYPES.get(found)?.plural : undefined;
+  return isOtherForm || isWithin(plan.untyped, base + part) ? TYPES.get(found)?.plural : undefined;
 }
 
 /**
@@ -181,9 +267,14 @@ async function misplacesDate(
 /**
  * Checks a prefix that has matched nothing, such as `["7"]`. It is refused only if its stored form,
  * `[7]`, has matches. Otherwise the empty result is right.
+ * @param isMissed confirms the refusal, given the stored form as a base
  */
-async function checkPrefix(querying: Querying, plan: QueryPlan): Promise<void> {
-  const { context, scope, target } = querying;
+async function checkPrefix(
+  querying: Querying,
+  plan: QueryPlan,
+  isMissed?: (other: string) => Promise<boolean>,
+): Promise<void> {
+  const { context, target } = querying;
   const { values, base, options } = plan;
   const paths = pathsOf(querying).slice(0, values.length);
   const meant = (await coerced(context, paths, values, options)) ?? [...values];
@@ -204,8 +295,8 @@ async function checkPrefix(querying: Querying, plan: QueryPlan): Promise<void> {
   if (other === base) return;
   const moved = (position: string): string => other + position.slice(base.length);
   const range = { prefix: moved(plan.prefix), from: moved(plan.from), to: moved(plan.to) };
-  const source = { start: startOf(querying, plan), plan: { ...plan, ...range } };
-  if ((await scope.scan(storedRange(source, undefined, 1), options, true)).length === 0) return;
+  if (!(await hasEntry(querying, { ...plan, ...range })) || (await isMissed?.(other)) === false)
+    return;
   const message = `prefix is ${show(values)}, but ${target.label} holds it as ${show(meant)}; pass that`;
   throw refusal(querying, message);
 }

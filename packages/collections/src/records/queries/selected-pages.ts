@@ -12,8 +12,9 @@ import type { Page } from "../../model/api.js";
 import { READ_BYTES, RECORD_OVERHEAD } from "../context/bounded-reads.js";
 import { type TextTransaction, yieldToEventLoop } from "../context/context.js";
 import { timersOf } from "../context/origin.js";
+import { compareIn } from "../plans/merged-plans.js";
 import type { FindPending } from "../plans/pending-entries.js";
-import { cursorAt, isBefore, type Querying, type QueryPlan } from "../plans/query-plan.js";
+import { cursorAt, type Querying, type QueryPlan } from "../plans/query-plan.js";
 import {
   begin,
   DEFAULT_LIMIT,
@@ -25,7 +26,7 @@ import {
   SETTLE_ATTEMPTS,
 } from "./page-reads.js";
 import { settleRows } from "./provisional-rows.js";
-import { MAX_ROWS } from "./query-fetch.js";
+import { MAX_ROWS } from "./query-entries.js";
 import { type Row, type Rows, SKIPPED, select } from "./query-rows.js";
 
 type Failure = { readonly position: string; readonly error: Error };
@@ -39,7 +40,7 @@ export async function listSelected(querying: Querying, given: QueryPlan): Promis
   // A page may be read again, but passes each record to `onError` only once.
   const reportTo = async (handler: QueryPlan["onError"], failures: Failure[]): Promise<void> => {
     for (const { position, error } of failures.splice(0)) {
-      if (reportedUpTo !== undefined && !isBefore(given, reportedUpTo, position)) continue;
+      if (reportedUpTo !== undefined && compareIn(given, reportedUpTo, position) >= 0) continue;
       reportedUpTo = position;
       await handler?.(error);
     }

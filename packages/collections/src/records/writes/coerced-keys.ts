@@ -17,6 +17,7 @@ import type { RecordOptions } from "../../model/api.js";
 import { CollectionError, show } from "../../model/errors.js";
 import type { EncodedRecord } from "../codec/record-codec.js";
 import type { Context } from "../context/context.js";
+import { unfollowed } from "../context/escapes.js";
 import { keyForms } from "../context/key-forms.js";
 import type { Scope } from "../context/scopes.js";
 import { readRecord } from "./generated-values.js";
@@ -125,6 +126,17 @@ export async function coerced(
   return conversion(await probe(context, paths, options), values);
 }
 
+/** As {@link coerced}, for many lists of values. */
+export async function coercionOf(
+  context: Context,
+  paths: readonly string[],
+  options: RecordOptions | undefined,
+): Promise<(values: readonly unknown[]) => unknown[] | undefined> {
+  if (!context.codec.hasSchema) return () => undefined;
+  const outputOf = await probe(context, paths, options);
+  return (values) => (values.includes(null) ? undefined : conversion(outputOf, values));
+}
+
 function conversion(outputOf: Probe, values: readonly unknown[]): unknown[] | undefined {
   const output = outputOf(values);
   const text = JSON.stringify(output);
@@ -164,7 +176,7 @@ export async function probe(
   options: RecordOptions | undefined,
 ): Promise<Probe> {
   if (!context.codec.hasSchema) return () => undefined;
-  const pending = samples.get(context) ?? readSample(context, options);
+  const pending = samples.get(context) ?? unfollowed(() => readSample(context, options));
   samples.set(context, pending);
   const sample = await pending;
   if (sample === undefined && samples.get(context) === pending) samples.delete(context);

@@ -21,7 +21,7 @@ import {
   type TextTransaction,
 } from "../context/context.js";
 import { decodeWithDefaults } from "../context/generated-defaults.js";
-import type { Scope } from "../context/scopes.js";
+import { type Scope, storeScope } from "../context/scopes.js";
 import { migrateRecords, type Replaced } from "./writes.js";
 
 type Fields = Record<string, unknown>;
@@ -110,6 +110,8 @@ export function storeGenerated(
   ids: readonly string[],
   options: RecordOptions | undefined,
 ): Promise<[before: Replaced, after: Replaced]> {
+  if (scope.live)
+    return storeGenerated(context, storeScope(context), ids, { ...options, independent: true });
   const keys = ids.map((id) => context.layout.recordPrefix + id);
   const store = async (tx: TextTransaction): Promise<[Replaced, Replaced]> => {
     const before = await readLeniently(tx, keys);

@@ -722,7 +722,7 @@ export const CALLS = {
     isOnKeys: false,
     hasWriteId: false,
     isPipelined: true,
-    keyOf: undefined,
+    keyOf: (request: codec.ScanSnapshotRequest) => request.fetch?.gets[0]?.key,
     rangeOf: (request: codec.ScanSnapshotRequest) => request.range,
   },
   pipeline: {

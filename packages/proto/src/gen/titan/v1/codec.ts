@@ -7727,6 +7727,7 @@ function writeScanAndFetch($w: WireWriter, $m: kv.DeepPartial<kv.ScanAndFetch>):
   if ($m.fetchPrefix != null) { $w.bytes(42, $m.fetchPrefix); }
   if ($m.keysOnly != null) { $w.bool(48, $m.keysOnly); }
   if ($m.wholeRange != null) { $w.bool(56, $m.wholeRange); }
+  if ($m.selection != null) { $w.open(66); writeKeySelection($w, $m.selection); $w.close(); }
 }
 
 function readScanAndFetch($r: WireReader, $end: number): kv.ScanAndFetch {
@@ -7737,6 +7738,7 @@ function readScanAndFetch($r: WireReader, $end: number): kv.ScanAndFetch {
   let fetchPrefix: kv.ScanAndFetch["fetchPrefix"] = undefined;
   let keysOnly: kv.ScanAndFetch["keysOnly"] = undefined;
   let wholeRange: kv.ScanAndFetch["wholeRange"] = undefined;
+  let selection: kv.ScanAndFetch["selection"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -7761,12 +7763,15 @@ function readScanAndFetch($r: WireReader, $end: number): kv.ScanAndFetch {
       case 56:
         wholeRange = $r.bool();
         break;
+      case 66:
+        selection = readKeySelection($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { range, reverse, limit, maxBytes, fetchPrefix, keysOnly, wholeRange };
+  return { range, reverse, limit, maxBytes, fetchPrefix, keysOnly, wholeRange, selection };
 }
 
 function completeScanAndFetch($m: kv.DeepPartial<kv.ScanAndFetch>): kv.ScanAndFetch {
@@ -7778,6 +7783,7 @@ function completeScanAndFetch($m: kv.DeepPartial<kv.ScanAndFetch>): kv.ScanAndFe
     fetchPrefix: $m.fetchPrefix ?? undefined,
     keysOnly: $m.keysOnly ?? undefined,
     wholeRange: $m.wholeRange ?? undefined,
+    selection: $m.selection == null ? undefined : completeKeySelection($m.selection),
   };
 }
 
@@ -7788,17 +7794,120 @@ export const ScanAndFetch = /* @__PURE__ */ messageType<kv.ScanAndFetch, kv.Deep
   readScanAndFetch,
 );
 
+function writeKeySelection($w: WireWriter, $m: kv.DeepPartial<kv.KeySelection>): void {
+  if ($m.parts != null) {
+    checkCount($m.parts, "parts");
+    for (const $element of $m.parts) { $w.open(10); writeSelectionPart($w, $element); $w.close(); }
+  }
+  if ($m.match != null && !($m.match === 0)) $w.int32(16, $m.match);
+  if ($m.skip != null && !($m.skip === 0)) $w.uint64(24, $m.skip);
+  if ($m.countOnly != null && !($m.countOnly === false)) $w.bool(32, $m.countOnly);
+}
+
+function readKeySelection($r: WireReader, $end: number): kv.KeySelection {
+  let parts: kv.KeySelection["parts"] = [];
+  let match: kv.KeySelection["match"] = 0;
+  let skip: kv.KeySelection["skip"] = 0;
+  let countOnly: kv.KeySelection["countOnly"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        append(parts, readSelectionPart($r, $r.nestedEnd()));
+        break;
+      case 16:
+        match = $r.int32() as never;
+        break;
+      case 24:
+        skip = $r.safeUint64();
+        break;
+      case 32:
+        countOnly = $r.bool();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { parts, match, skip, countOnly };
+}
+
+function completeKeySelection($m: kv.DeepPartial<kv.KeySelection>): kv.KeySelection {
+  return {
+    parts: $m.parts?.map(completeSelectionPart) ?? [],
+    match: $m.match ?? 0,
+    skip: $m.skip ?? 0,
+    countOnly: $m.countOnly ?? false,
+  };
+}
+
+export type KeySelection = kv.KeySelection;
+export const KeySelection = /* @__PURE__ */ messageType<kv.KeySelection, kv.DeepPartial<kv.KeySelection>>(
+  completeKeySelection,
+  writeKeySelection,
+  readKeySelection,
+);
+
+function writeSelectionPart($w: WireWriter, $m: kv.DeepPartial<kv.SelectionPart>): void {
+  if ($m.head != null && !($m.head.length === 0)) $w.bytes(10, $m.head);
+  if ($m.start != null) { $w.bytes(18, $m.start); }
+  if ($m.end != null) { $w.bytes(26, $m.end); }
+}
+
+function readSelectionPart($r: WireReader, $end: number): kv.SelectionPart {
+  let head: kv.SelectionPart["head"] = EMPTY_BYTES;
+  let start: kv.SelectionPart["start"] = undefined;
+  let end: kv.SelectionPart["end"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.tag();
+    switch ($tag) {
+      case 10:
+        head = $r.bytes();
+        break;
+      case 18:
+        start = $r.bytes();
+        break;
+      case 26:
+        end = $r.bytes();
+        break;
+      default:
+        $r.skipType($tag & 7, 0, $tag >>> 3);
+    }
+  }
+  $r.expectEnd($end);
+  return { head, start, end };
+}
+
+function completeSelectionPart($m: kv.DeepPartial<kv.SelectionPart>): kv.SelectionPart {
+  return {
+    head: $m.head ?? EMPTY_BYTES,
+    start: $m.start ?? undefined,
+    end: $m.end ?? undefined,
+  };
+}
+
+export type SelectionPart = kv.SelectionPart;
+export const SelectionPart = /* @__PURE__ */ messageType<kv.SelectionPart, kv.DeepPartial<kv.SelectionPart>>(
+  completeSelectionPart,
+  writeSelectionPart,
+  readSelectionPart,
+);
+
 function writeFetchedPage($w: WireWriter, $m: kv.DeepPartial<kv.FetchedPage>): void {
   if ($m.rows != null) {
     checkCount($m.rows, "rows");
     for (const $element of $m.rows) { $w.open(10); writeFetchedRow($w, $element); $w.close(); }
   }
   if ($m.hasMore != null && !($m.hasMore === false)) $w.bool(16, $m.hasMore);
+  if ($m.skipped != null) { $w.uint64(24, $m.skipped); }
+  if ($m.next != null) { $w.bytes(34, $m.next); }
 }
 
 function readFetchedPage($r: WireReader, $end: number): kv.FetchedPage {
   let rows: kv.FetchedPage["rows"] = [];
   let hasMore: kv.FetchedPage["hasMore"] = false;
+  let skipped: kv.FetchedPage["skipped"] = undefined;
+  let next: kv.FetchedPage["next"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -7808,18 +7917,26 @@ function readFetchedPage($r: WireReader, $end: number): kv.FetchedPage {
       case 16:
         hasMore = $r.bool();
         break;
+      case 24:
+        skipped = $r.safeUint64();
+        break;
+      case 34:
+        next = $r.bytes();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { rows, hasMore };
+  return { rows, hasMore, skipped, next };
 }
 
 function completeFetchedPage($m: kv.DeepPartial<kv.FetchedPage>): kv.FetchedPage {
   return {
     rows: $m.rows?.map(completeFetchedRow) ?? [],
     hasMore: $m.hasMore ?? false,
+    skipped: $m.skipped ?? undefined,
+    next: $m.next ?? undefined,
   };
 }
 
@@ -10045,6 +10162,7 @@ function writeScanSnapshotRequest($w: WireWriter, $m: snapshot.DeepPartial<snaps
   if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(58, $m.cursor);
   if ($m.count != null) { $w.open(66); writeSnapshotCountRequest($w, $m.count); $w.close(); }
   if ($m.pages != null) { $w.uint32(72, $m.pages); }
+  if ($m.fetch != null) { $w.open(82); writeGetManyRequest($w, $m.fetch); $w.close(); }
 }
 
 function readScanSnapshotRequest($r: WireReader, $end: number): snapshot.ScanSnapshotRequest {
@@ -10057,6 +10175,7 @@ function readScanSnapshotRequest($r: WireReader, $end: number): snapshot.ScanSna
   let cursor: snapshot.ScanSnapshotRequest["cursor"] = EMPTY_BYTES;
   let count: snapshot.ScanSnapshotRequest["count"] = undefined;
   let pages: snapshot.ScanSnapshotRequest["pages"] = undefined;
+  let fetch: snapshot.ScanSnapshotRequest["fetch"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -10087,12 +10206,15 @@ function readScanSnapshotRequest($r: WireReader, $end: number): snapshot.ScanSna
       case 72:
         pages = $r.uint32();
         break;
+      case 82:
+        fetch = readGetManyRequest($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { snapshotId, keyspace, range, reverse, pageSize, keysOnly, cursor, count, pages };
+  return { snapshotId, keyspace, range, reverse, pageSize, keysOnly, cursor, count, pages, fetch };
 }
 
 function completeScanSnapshotRequest($m: snapshot.DeepPartial<snapshot.ScanSnapshotRequest>): snapshot.ScanSnapshotRequest {
@@ -10106,6 +10228,7 @@ function completeScanSnapshotRequest($m: snapshot.DeepPartial<snapshot.ScanSnaps
     cursor: $m.cursor ?? EMPTY_BYTES,
     count: $m.count == null ? undefined : completeSnapshotCountRequest($m.count),
     pages: $m.pages ?? undefined,
+    fetch: $m.fetch == null ? undefined : completeGetManyRequest($m.fetch),
   };
 }
 
@@ -10201,12 +10324,14 @@ function writeScanSnapshotResponse($w: WireWriter, $m: snapshot.DeepPartial<snap
   }
   if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(18, $m.cursor);
   if ($m.counted != null) { $w.open(26); writeSnapshotCount($w, $m.counted); $w.close(); }
+  if ($m.fetched != null) { $w.open(34); writeGetManyResponse($w, $m.fetched); $w.close(); }
 }
 
 function readScanSnapshotResponse($r: WireReader, $end: number): snapshot.ScanSnapshotResponse {
   let entries: snapshot.ScanSnapshotResponse["entries"] = [];
   let cursor: snapshot.ScanSnapshotResponse["cursor"] = EMPTY_BYTES;
   let counted: snapshot.ScanSnapshotResponse["counted"] = undefined;
+  let fetched: snapshot.ScanSnapshotResponse["fetched"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -10219,12 +10344,15 @@ function readScanSnapshotResponse($r: WireReader, $end: number): snapshot.ScanSn
       case 26:
         counted = readSnapshotCount($r, $r.nestedEnd());
         break;
+      case 34:
+        fetched = readGetManyResponse($r, $r.nestedEnd());
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { entries, cursor, counted };
+  return { entries, cursor, counted, fetched };
 }
 
 function completeScanSnapshotResponse($m: snapshot.DeepPartial<snapshot.ScanSnapshotResponse>): snapshot.ScanSnapshotResponse {
@@ -10232,6 +10360,7 @@ function completeScanSnapshotResponse($m: snapshot.DeepPartial<snapshot.ScanSnap
     entries: $m.entries?.map(completeKeyValue) ?? [],
     cursor: $m.cursor ?? EMPTY_BYTES,
     counted: $m.counted == null ? undefined : completeSnapshotCount($m.counted),
+    fetched: $m.fetched == null ? undefined : completeGetManyResponse($m.fetched),
   };
 }
 

@@ -8,6 +8,7 @@ export { Consistency } from "./kv.js";
 export { QuorumLevel } from "./kv.js";
 export { CompareOperator } from "./kv.js";
 export { ChangeKind } from "./kv.js";
+export { TailMatch } from "./kv.js";
 export { WriteState } from "./rescue.js";
 export type { AccessServiceClient, AccessServiceImplementation } from "./access.js";
 export type { ClusterServiceClient, ClusterServiceImplementation } from "./cluster.js";

@@ -105,6 +105,24 @@ export namespace ChangeKind {
   export type EXPIRE = typeof ChangeKind.EXPIRE;
 }
 
+/** What a selection does with keys whose tails are equal. */
+export const TailMatch = {
+  /** UNSPECIFIED - Keeps them all. */
+  UNSPECIFIED: 0,
+  /** ANY - Keeps the first. */
+  ANY: 1,
+  /** ALL - Keeps the first, and only if every part has that tail. */
+  ALL: 2,
+} as const;
+
+export type TailMatch = typeof TailMatch[keyof typeof TailMatch];
+
+export namespace TailMatch {
+  export type UNSPECIFIED = typeof TailMatch.UNSPECIFIED;
+  export type ANY = typeof TailMatch.ANY;
+  export type ALL = typeof TailMatch.ALL;
+}
+
 /** A position in one shard's history. */
 export interface ShardRevision {
   /** The shard's number in the cluster map. */
@@ -943,7 +961,35 @@ export interface ScanAndFetch {
     | boolean
     | undefined;
   /** If one page cannot hold all of the range, the response has `ranges_differ` instead of a page. */
-  wholeRange?: boolean | undefined;
+  wholeRange?:
+    | boolean
+    | undefined;
+  /** Reads only these parts of the range. A node that ignores it sets no `skipped` in its page. */
+  selection?: KeySelection | undefined;
+}
+
+/** Ranges whose keys are merged in the order of their tails, which follow each range's head. */
+export interface KeySelection {
+  /** At most 1,000, all within the request's range. Equal tails come in this order. */
+  parts: SelectionPart[];
+  /** What becomes of equal tails. */
+  match: TailMatch;
+  /** Keys to pass over before the first row. */
+  skip: number;
+  /** Only passes over keys, and returns no rows. */
+  countOnly: boolean;
+}
+
+/** The keys from head + start up to, but not including, head + end. */
+export interface SelectionPart {
+  /** The beginning of all its keys. */
+  head: Uint8Array;
+  /** The least tail. Absent: as in the part before, or empty. */
+  start?:
+    | Uint8Array
+    | undefined;
+  /** The tail after the last. Absent: as in the part before. */
+  end?: Uint8Array | undefined;
 }
 
 /** The result of a ScanAndFetch. */
@@ -952,6 +998,12 @@ export interface FetchedPage {
   rows: FetchedRow[];
   /** Whether the range holds a further key. If so, there is at least one row. */
   hasMore: boolean;
+  /** The keys that a selection has passed over. It is set whenever the node has followed one. */
+  skipped?:
+    | number
+    | undefined;
+  /** The further key, if a selection has found one. */
+  next?: Uint8Array | undefined;
 }
 
 /** An entry of a range. */

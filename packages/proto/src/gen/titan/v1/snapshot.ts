@@ -3,7 +3,7 @@
 
 /* eslint-disable */
 import type { CallContext, CallOptions } from "nice-grpc-common";
-import type { GetResponse, KeyRange, KeyValue, ShardRevision } from "./kv.js";
+import type { GetManyRequest, GetManyResponse, GetResponse, KeyRange, KeyValue, ShardRevision } from "./kv.js";
 
 export const protobufPackage = "titan.v1";
 
@@ -116,7 +116,14 @@ export interface ScanSnapshotRequest {
    * Asks for up to this many pages in one response, which saves a distant client round trips. The
    * node may send fewer. Absent or 0: one page.
    */
-  pages?: number | undefined;
+  pages?:
+    | number
+    | undefined;
+  /**
+   * Asks for this read of the snapshot instead of a page. It needs a `scan` with a selection, no
+   * `ranges`, and the permissions of a GetMany. Its `keyspace` is ignored.
+   */
+  fetch?: GetManyRequest | undefined;
 }
 
 /** One step of a count. Each step does a bounded amount of work, and any node can do the next one. */
@@ -142,7 +149,11 @@ export interface ScanSnapshotResponse {
   /** Where to resume. Empty when the range holds no further key. */
   cursor: Uint8Array;
   /** Set instead of the other fields if the node has counted. */
-  counted?: SnapshotCount | undefined;
+  counted?:
+    | SnapshotCount
+    | undefined;
+  /** Set instead of the other fields if the node knows `fetch`. It has no page if the node declines. */
+  fetched?: GetManyResponse | undefined;
 }
 
 export interface SnapshotServiceImplementation<CallContextExt = {}> {

@@ -1,0 +1,106 @@
+/** What a live function does alike on every backend. */
+import { classifyError } from "@titan/bitcask";
+import { live, openCollection, type Reader } from "@titan/collections";
+import { beforeAll, describe, expect, test } from "vitest";
+import { BACKENDS, type Db } from "../backends.js";
+
+const ESCAPED = /a live function can(not| only)/;
+
+describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
+  let db: Db;
+  const open = (name: string) =>
+    openCollection(db, name, { key: "id", indexes: { group: { fields: ["group"] } } });
+  beforeAll(async () => {
+    const backend = await start();
+    db = backend.view("string");
+    return backend.close;
+  });
+
+  test("a function that turns to a collection with another hash tag follows both", async () => {
+    const [links, targets] = [await open("{a}links"), await open("{z}targets")];
+    await targets.put({ id: 7, text: "old" });
+    const read = async (tx: Reader) => {
+      const link = await links.in(tx).get(1);
+      return link ? (await targets.in(tx).get(link["to"] as number))?.["text"] : "none";
+    };
+    // The function hides the error by which a run with too narrow a snapshot ends.
+    await using view = live(db, (tx) => read(tx).catch(() => "failed"));
+    expect((await view.next()).value).toBe("none");
+    await links.put({ id: 1, to: 7 });
+    expect((await view.next()).value).toBe("old");
+    await targets.put({ id: 7, text: "new" });
+    expect((await view.next()).value).toBe("new");
+  });
+
+  test("every call that escapes in(tx) is refused, also after an await", async () => {
+    const things = await open("escapes");
+    await things.put({ id: 1, group: 1 });
+    const escapes: ((tx: Reader) => unknown)[] = [
+      () => db.get("key"),
+      () => db.has("key"),
+      () => db.getMany(["key"]),
+      () => db.count(),
+      () => db.keys().next(),
+      () => db.view({ values: "bytes" }).entries().next(),
+      () => db.watch().next(),
+      () => db.put("key", "value"),
+      () => db.transaction((tx) => tx.get("key")),
+      () => things.get(1),
+      () => things.getMany([1]),
+      () => things.list(),
+      () => things.by.group.count(),
+      () => things.keys().next(),
+      () => things.indexes(),
+      () => things.live().next(),
+      () => things.put({ id: 2 }),
+      (tx) => things.in(tx).put({ id: 2 }),
+      (tx) => things.in(tx).update(1, () => undefined),
+      (tx) => things.in(tx).deleteMany({ gte: 0 }),
+      (tx) => tx.view({ values: "string" }),
+    ];
+    for (const escape of escapes) {
+      const view = live(db, (tx) =>
+        things
+          .in(tx)
+          .get(1)
+          .then(() => escape(tx)),
+      );
+      await expect(view.next(), String(escape)).rejects.toThrow(ESCAPED);
+    }
+    expect(await things.count()).toBe(1);
+  });
+
+  test("other callers and independent calls are not refused while a function runs", async () => {
+    const things = await open("beside");
+    await things.put({ id: 1 });
+    const [started, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    await using view = live(db, async () => {
+      started.resolve();
+      await resumed.promise;
+      return things.get(1, { independent: true });
+    });
+    const next = view.next();
+    await started.promise;
+    expect([await things.count(), await db.get("none")]).toEqual([1, undefined]);
+    resumed.resolve();
+    expect((await next).value).toEqual({ id: 1 });
+  });
+
+  test("an error of the function, its deadline or its signal ends the view", async () => {
+    const things = await open("ends");
+    const failing = live(db, async (tx) => {
+      if ((await things.in(tx).count()) > 0) throw new Error("too many");
+      return "few";
+    });
+    await failing.next();
+    await things.put({ id: 1 });
+    await expect(failing.next()).rejects.toThrow("too many");
+    expect((await failing.next()).done).toBe(true);
+    const kindOf = (error: unknown) => classifyError(error).kind;
+    const never = () => new Promise(() => {});
+    expect(await live(db, never, { timeoutMs: 20 }).next().catch(kindOf)).toBe("timeout");
+    expect(await live(db, never, { signal: AbortSignal.abort() }).next().catch(kindOf)).toBe(
+      "aborted",
+    );
+  });
+});

@@ -1,0 +1,120 @@
+/** One run of a live function on a snapshot: its `tx`, and the scope that `in(tx)` gives a collection. */
+import { FOLLOW, type Following } from "@titan/kv-common";
+import type { Reader } from "../../model/api.js";
+import type { Context, Site, TextTransaction } from "../context/context.js";
+import { guardRun } from "../context/escapes.js";
+import { identityOf } from "../context/origin.js";
+import { fetcherOf, listRange, type Scope } from "../context/scopes.js";
+import { NotedReads } from "./noted-reads.js";
+import type { Reads } from "./read-sets.js";
+
+/** The method of a live function's `tx` that gives each collection its scope. */
+const SCOPE = Symbol.for("titan.liveScope.1");
+const TX_METHODS = ["view", "get", "getEntry", "getMany", "entries", "put", "delete"];
+
+/** The scope of `in(tx)`, if `tx` is the argument of a live function. */
+export function liveScope(context: Context, tx: unknown): Scope | undefined {
+  return (tx as { [SCOPE]?: (context: Context) => Scope } | undefined)?.[SCOPE]?.(context);
+}
+
+function refuse(): never {
+  throw new TypeError("a live function can only read collections, and only through in(tx)");
+}
+
+export class LiveRun {
+  /** Whether the run has repaired records, so that a newer snapshot would serve it better. */
+  wantsRepeat = false;
+  /** Whether the function has turned to a collection that the snapshot lacks, which voids the run. */
+  hasLeftPrefix = false;
+  readonly #site: Site;
+  readonly #reads: Reads;
+  readonly #noted: NotedReads;
+  readonly #onlyPrefix: string;
+  readonly #stopGuarding: () => void;
+  readonly #scopes = new Map<Context, Scope>();
+  readonly #suspects = new Set<Context>();
+  #hasEnded = false;
+
+  /** It must be created within the callback of the snapshot's transaction. */
+  constructor(site: Site, snapshot: TextTransaction & Following, reads: Reads) {
+    const following = snapshot[FOLLOW]?.();
+    if (following === undefined)
+      throw new TypeError(
+        "live() requires a store or client of this release, and its own transactions",
+      );
+    this.#site = site;
+    this.#reads = reads;
+    this.#noted = new NotedReads(snapshot, reads);
+    this.#onlyPrefix = following.onlyPrefix ?? "";
+    this.#stopGuarding = guardRun(following.guard, (context) => this.#suspects.add(context));
+  }
+
+  async call<V>(read: (tx: Reader) => V | PromiseLike<V>): Promise<V> {
+    const methods = Object.fromEntries(TX_METHODS.map((name) => [name, refuse]));
+    const tx = { ...methods, view: refuse, [SCOPE]: (context: Context) => this.#scopeOf(context) };
+    try {
+      return await read(tx);
+    } finally {
+      this.end();
+    }
+  }
+
+  /** Completes the notes. A function that has timed out may still be running. */
+  end(): void {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+    this.#stopGuarding();
+    this.#noted.end();
+    // Such a call may have been the function's own, so any change of its collection may matter.
+    for (const context of this.#suspects)
+      if (this.#isOwn(context)) this.#reads.addCollection(context, true);
+  }
+
+  #isOwn(context: Context): boolean {
+    const own = identityOf({ ...this.#site, layout: context.layout });
+    const other = identityOf(context);
+    return own.owner === other.owner && own.name === other.name;
+  }
+
+  #scopeOf(context: Context): Scope {
+    const { name } = context.layout;
+    if (this.#hasEnded)
+      throw new TypeError("the live function has ended; use tx only until it returns");
+    if (!this.#isOwn(context))
+      throw new TypeError(`${name} belongs to another store or keyspace than its live function`);
+    this.#reads.addCollection(context);
+    if (!name.startsWith(this.#onlyPrefix)) {
+      this.hasLeftPrefix = true;
+      throw new Error(`this run of a live function cannot read ${name}, and is repeated`);
+    }
+    const scope = this.#scopes.get(context) ?? this.#createScope(context);
+    this.#scopes.set(context, scope);
+    return scope;
+  }
+
+  #createScope({ layout, keyLimit }: Context): Scope {
+    const noted = this.#noted.tx;
+    // Many calls read the definition, and a snapshot would ask the cluster each time.
+    let definition: Promise<string | undefined> | undefined;
+    const tx: TextTransaction = {
+      ...noted,
+      get: (key) =>
+        key === layout.definitionKey ? (definition ??= noted.get(key)) : noted.get(key),
+    };
+    const inSnapshot = async <R>(work: (tx: TextTransaction) => Promise<R>): Promise<R> => work(tx);
+    const scope: Scope = {
+      isShared: true,
+      live: { repeat: () => void (this.wantsRepeat = true) },
+      get: async (key) => (await keyLimit.read(tx, [key]))[0],
+      getMany: (keys) => keyLimit.read(tx, keys),
+      scan: (range) => listRange(tx, range),
+      fetcher: () => fetcherOf(tx),
+      snapshot: inSnapshot,
+      lookUp: inSnapshot,
+      transaction: async () => refuse(),
+      exclusively: refuse,
+      inOrder: async (call) => call(scope, (change) => change()),
+    };
+    return scope;
+  }
+}
