@@ -230,7 +230,7 @@ function adviceOf(
     return `The write may or may not have been applied: check with \`titan ${check}\` before you retry.`;
   }
   // Failures of TLS and the refusal of an empty node carry their own advice.
-  if (metadata["layer"] === "tls" || metadata["node"] === "empty") return undefined;
+  if (metadata["layer"] === "tls" || message.includes("run titan init")) return undefined;
   if (message.includes("--max-hint-bytes")) {
     return "Start the nodes that `titan members` shows as down, so that their hints are delivered.";
   }

@@ -91,7 +91,7 @@ describe.runIf(hasNamespaces)("beyond loopback", { timeout: 300_000 }, () => {
     const { folder, titan, node } = await openNetwork();
     const alone = "--insecure --bootstrap --grpc-addr 10.0.0.1:7420";
     const first = node(1, alone);
-    node(2, "--insecure --join 10.0.0.1:7420 --grpc-addr 10.0.0.2:7420");
+    const second = node(2, "--insecure --join 10.0.0.1:7420 --grpc-addr 10.0.0.2:7420");
     const both = "--endpoint 10.0.0.1:7420,10.0.0.2:7420";
     expect(await titan(`${both} init --wait 2m`)).toEqual(ending(0, "Created cluster"));
     expect(await titan(`${both} doctor --wait 2m`)).toMatchObject({ code: 0 });
@@ -104,7 +104,11 @@ describe.runIf(hasNamespaces)("beyond loopback", { timeout: 300_000 }, () => {
         .toEqual(ending(4, "this node is empty"));
     await isEmpty();
     expect(await titan(`${both} init`)).toEqual(ending(0, "exists already"));
+    await kill(second.child);
+    expect(await titan(`${both} init --wait 3s`)).toEqual(ending(4, "missing: 10.0.0.2:7420"));
     await isEmpty();
+    expect(await titan("--endpoint 10.0.0.1:7420 status")).toEqual(ending(0, /cluster +none/));
+    expect((await titan(`${both} --timeout 2s get k`)).said).not.toContain("Retry shortly");
   });
 
   test("init refuses endpoints that would each create their own cluster", async () => {
@@ -117,6 +121,10 @@ describe.runIf(hasNamespaces)("beyond loopback", { timeout: 300_000 }, () => {
     }
     expect(await titan("--endpoint 10.0.0.1:7420,10.0.0.2:7420 init")).toEqual(
       ending(2, "would create different clusters"),
+    );
+    for (const at of [1, 2]) await titan(`--endpoint 10.0.0.${at}:7420 init`);
+    expect(await titan("--endpoint 10.0.0.1:7420,10.0.0.2:7420 init")).toEqual(
+      ending(2, "belong to different clusters"),
     );
   });
 

@@ -27,16 +27,16 @@ interface Node {
   readonly client: ByteClient;
 }
 
-/** A node's state. One that does not answer is its own missing node. */
-type Answer = InitStatus & { readonly node: Node };
+/** A node's state. One that is silent is its own missing node. */
+type Answer = InitStatus & { readonly node: Node; readonly isSilent: boolean };
 
 export function registerInit(program: CliCommand): void {
   program
     .define("init", "[options]", "create a cluster from empty nodes")
     .description(
-      "Creates a cluster, and waits until it serves. All nodes of --peers must be running, with the " +
-        "same list and empty data directories. It needs their root token, if they have one. If an " +
-        "endpoint belongs to a cluster already, it changes nothing and succeeds.",
+      "Creates a cluster, and waits until it serves. Every endpoint must answer, and all nodes of " +
+        "--peers must be running, with the same list and empty data directories. It needs their " +
+        "root token, if they have one. If an endpoint belongs to a cluster already, it changes nothing and succeeds.",
     )
     .durationOption("--wait <duration>", "how long to wait for the nodes (default: 1m)", DAY_MS)
     .examples(HELP)
@@ -75,7 +75,7 @@ async function awaitCluster(
   let reported = "";
   for (;;) {
     const answers = await survey(nodes, context);
-    const clusterId = answers.find((answer) => answer.clusterId !== undefined)?.clusterId;
+    const clusterId = clusterOf(answers);
     if (clusterId !== undefined && (!hasAsked || isServing(answers))) {
       return { clusterId, created: hasAsked };
     }
@@ -112,10 +112,10 @@ async function ask(node: Node, { call }: CommandContext, dryRun: boolean): Promi
   const options = { ...call, timeoutMs: Math.min(call.timeoutMs, MAX_CALL_MS) };
   const silent = (problem: string, clusterId?: string): Answer => {
     const missing = [{ nodeId: "", address: node.endpoint, problem }];
-    return { node, clusterId, serving: false, founders: [], missing };
+    return { node, isSilent: true, clusterId, serving: false, founders: [], missing };
   };
   try {
-    return { ...(await node.client.admin.init({ ...options, dryRun })), node };
+    return { ...(await node.client.admin.init({ ...options, dryRun })), node, isSilent: false };
   } catch (error) {
     if (!isClientError(error)) throw error;
     if (error.code === "CLIENT_UNIMPLEMENTED") {
@@ -127,6 +127,15 @@ async function ask(node: Node, { call }: CommandContext, dryRun: boolean): Promi
   }
 }
 
+/** @throws UsageError if the endpoints belong to several clusters */
+function clusterOf(answers: readonly Answer[]): string | undefined {
+  const ids = [...new Set(answers.flatMap(({ clusterId }) => clusterId ?? []))];
+  if (ids.length <= 1) return ids[0];
+  throw new UsageError(
+    `the endpoints belong to different clusters (${ids.join(", ")}): titan doctor shows their nodes`,
+  );
+}
+
 /** Whether the new cluster serves, and no endpoint that answers is still on its way into it. */
 function isServing(answers: readonly Answer[]): boolean {
   const involved = answers.filter(
@@ -135,14 +144,18 @@ function isServing(answers: readonly Answer[]): boolean {
   return involved.every(({ serving }) => serving);
 }
 
-/** @throws UsageError if the endpoints would create different clusters */
+/**
+ * Chooses none while an endpoint is silent, since that one may have the cluster.
+ * @throws UsageError if the endpoints would create different clusters
+ */
 function chooseFounder(answers: readonly Answer[], lists: Map<string, string>): Node | undefined {
   const willing = answers.filter(({ founders }) => founders.length > 0);
   for (const { founders, node } of willing) {
     const list = founders.join(",");
     if (!lists.has(list)) lists.set(list, node.endpoint);
   }
-  if (lists.size <= 1) return willing[0]?.node;
+  if (lists.size <= 1)
+    return answers.some(({ isSilent }) => isSilent) ? undefined : willing[0]?.node;
   const plans = [...lists].map(([list, endpoint]) => `${endpoint} one of ${list}`);
   throw new UsageError(
     `the endpoints would create different clusters (${plans.join("; ")}): start all nodes with ` +
@@ -170,7 +183,7 @@ function timedOut(clusterId: string | undefined, missing: string, hasAsked: bool
     code: "CLIENT_TIMEOUT",
     advice:
       clusterId === undefined
-        ? "Start every node of --peers with the same list, and run titan init again on one of them; a node with --join only joins."
+        ? "Start every endpoint, and every node of --peers with the same list; then run titan init again. A node with --join only joins."
         : "`titan doctor` shows why.",
     outcome: hasAsked ? "unknown" : "not-applied",
     exitCode: EXIT.unavailable,

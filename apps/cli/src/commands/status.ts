@@ -167,6 +167,7 @@ function statusText(status: NodeStatus, { dim }: Colors, hotKeys: boolean): stri
     rows.push(["quorum", `${keyCount(quorum.keys)}, ${pending}`]);
   }
   if (cluster !== undefined) rows.push(...clusterRows(cluster));
+  else rows.push(["cluster", "none: the node is starting, joining, or waiting for titan init"]);
   rows.push(...contentionRows(status, hotKeys));
   if (limits !== undefined) {
     const entry = `key ${formatCount(limits.keyBytes)} bytes; value ${formatSize(limits.valueBytes)}`;

@@ -68,6 +68,6 @@ export class Founding {
   /** The error of a call that needs a cluster, while the node has none. */
   refusal(): KvError {
     if (!this.needsInit) return starting();
-    return new KvError({ code: "NOT_SERVING", message: IS_EMPTY, metadata: { node: "empty" } });
+    return new KvError({ code: "NOT_SERVING", message: IS_EMPTY });
   }
 }
