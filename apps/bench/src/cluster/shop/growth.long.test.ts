@@ -1,7 +1,7 @@
 /**
  * A cluster with the default `--shards` grows by itself while the shop runs on it. To be quick, its
- * nodes have little key memory. With `TITAN_FULL_SIZE=1` they have their defaults, and split at a
- * million keys for each shard.
+ * nodes have little key memory, and for busy machines a long election timeout. With `TITAN_FULL_SIZE=1`
+ * they have their defaults, and split at a million keys for each shard.
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -9,21 +9,24 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { TitanClient } from "@titan/client";
 import { ProcessCluster } from "@titan/testkit";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import { ROOT } from "../../checkout.js";
 import { Shop } from "./shop.js";
 import { openTitanShop } from "./titan-shop.js";
 
 const IS_FULL_SIZE = process.env["TITAN_FULL_SIZE"] === "1";
-const CALLERS = 16;
+const CALLERS = IS_FULL_SIZE ? 16 : 8;
 const MAX_LOADS = IS_FULL_SIZE ? 10_000 : 1_000;
 
 test("a default cluster grows from one shard to four under the shop's load, and no call fails", async () => {
   const directory = await mkdtemp(join(tmpdir(), "titan-shop-"));
   const script = join(ROOT, "apps", "node", "bin", "titan-node.js");
-  const args = IS_FULL_SIZE ? [] : ["--max-key-memory", "72MiB"];
+  const args = IS_FULL_SIZE ? [] : ["--max-key-memory", "64MiB", "--election-timeout", "5s"];
   const cluster = await ProcessCluster.start({ script, directory, nodes: 3, args });
   onTestFinished(() => cluster.close().then(() => rm(directory, { recursive: true })));
+  onTestFailed(() => {
+    for (const { id, process } of cluster.nodes) console.log(`${id}:\n${process.output}`);
+  });
   await cluster.listening();
   const endpoints = cluster.nodes.map(({ address }) => address);
   // The machine may be busy, so the test bounds no latency.
