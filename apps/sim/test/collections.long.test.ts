@@ -16,6 +16,7 @@ test("simulations of collections with index builds, jobs, live queries and split
     "dead letters",
     "jumps of a client's clock",
     "live pages",
+    "runs of live functions checked",
     "last pages checked",
   ]) {
     expect(output).toContain(`  collections: ${what}`);

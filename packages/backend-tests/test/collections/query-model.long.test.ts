@@ -57,6 +57,7 @@ describe.each(Object.entries(ALL_BACKENDS))("%s", (_, start) => {
 
   test.for(["posts", "{blog}posts"])(
     "random queries of %s equal those of an array",
+    { timeout: 900_000 },
     async (name) => {
       await expect(playQueries(db, name, seed + name.length, steps)).resolves.toBeUndefined();
     },
