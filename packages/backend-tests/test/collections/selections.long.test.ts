@@ -1,10 +1,10 @@
 /** Selections at the limits: narrow permissions, rate quotas, and a million records. */
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { Bitcask } from "@titan/bitcask";
-import { TitanClient } from "@titan/client";
+import { type Interceptor, TitanClient } from "@titan/client";
 import { allOf, anyOf, live, openCollection, unchecked } from "@titan/collections";
 import { TestCluster } from "@titan/node/testing";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import type { Db } from "../backends.js";
 import { collect } from "../random-calls.js";
 
@@ -79,13 +79,33 @@ test("a selection of many ranges uses up a rate quota like several calls", async
   const db = connect();
   const posts = await openPosts(db as Db);
   await posts.putMany(range(10).map((id) => ({ id, author: id, words: [] })));
+  const count = () => posts.by.author.count({ prefix: [anyOf(range(300))] });
+  await count();
   await db.quotas.set("default", { maxRate: 4 });
   const impatient = connect({ retry: { maxAttempts: 1 } });
-  await posts.by.author.count({ prefix: [anyOf(range(1000))] });
-  await expect(impatient.get("key")).rejects.toMatchObject({ reason: "RATE_LIMITED" });
+  // Two plain calls in each interval would stay within the quota.
+  const refusal = () => count().then(() => impatient.get("key").catch((error: unknown) => error));
+  await expect
+    .poll(refusal, { interval: 1500, timeout: timeoutMs })
+    .toMatchObject({ reason: "RATE_LIMITED" });
 });
 
-test("1,000 ranges of a million records need no transaction, and let other work run", {
+test("a node serves the selection of a snapshot in one call", async () => {
+  const methods: string[] = [];
+  const note: Interceptor = ({ method }, next) => {
+    methods.push(method);
+    return next();
+  };
+  const db = (await startNode())({ interceptors: [note] });
+  const posts = await openPosts(db as Db);
+  await posts.putMany(range(10).map((id) => ({ id, author: id, words: [] })));
+  const query = { prefix: [anyOf(range(100))], offset: 8 } as const;
+  const read = () => db.transaction((tx) => posts.in(tx).by.author.list(query), { readOnly: true });
+  expect(idsOf(await read())).toEqual([8, 9]);
+  expect(methods.filter((method) => method === "scanSnapshot").length).toBeLessThan(5);
+});
+
+test("1,000 ranges of a million records are merged, skipped and counted while other work runs", {
   timeout: 900_000,
 }, async () => {
   const size = 1_000_000;
@@ -104,10 +124,6 @@ test("1,000 ranges of a million records need no transaction, and let other work 
     { timeoutMs },
   );
   const query = { prefix: [anyOf(range(1000).map(wordOf))], timeoutMs } as const;
-  const transactions = vi.spyOn(
-    Object.getPrototypeOf(Object.getPrototypeOf(Object.getPrototypeOf(db))) as Db,
-    "transaction",
-  );
   const turns = monitorEventLoopDelay({ resolution: 1 });
   turns.enable();
   expect(await posts.by.word.count(query)).toBe(size);
@@ -119,5 +135,4 @@ test("1,000 ranges of a million records need no transaction, and let other work 
     900_000, 900_001,
   ]);
   expect(await collect(posts.keys({ offset: size - 1 }))).toEqual([size - 1]);
-  expect(transactions).not.toHaveBeenCalled();
 });

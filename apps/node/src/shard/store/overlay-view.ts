@@ -82,8 +82,8 @@ export function overlayView(base: StoreView, changes: readonly StoreChange[]): S
     probe(probe, reverse) {
       const { gte, lt } = rangeOfProbe(probe, reverse);
       const indexOf = (bound: Uint8Array | undefined): number =>
-        countBefore(sorted, ({ key }) => Buffer.compare(key, bound as Uint8Array) < 0);
-      const inside = sorted.slice(indexOf(gte), indexOf(lt));
+        countBefore(sorted(), ({ key }) => Buffer.compare(key, bound as Uint8Array) < 0);
+      const inside = sorted().slice(indexOf(gte), indexOf(lt));
       return probeWithChanges(base, reverse ? inside.reverse() : inside, probe, reverse);
     },
     ...(countBase && { countPart: async (range) => withChanges(range, await countBase(range)) }),
