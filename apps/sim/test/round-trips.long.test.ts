@@ -17,7 +17,7 @@ const EXPECTED = `
 | Checkout of ten at once | 4 + 1 | 4 + 3 |
 | Checkout without routing | 4 + 1 | 4 + 4 |
 | Transaction of ten unique lookups | 3 + 1 | 3 + 1 |
-| Read-only transaction of ten gets | 2 + 2 | 2 + 2 |
+| Read-only transaction of ten gets | 2 + 2 | 2 + 1 |
 | Connect, open three, page | 6 + 4 | 6 + 4 |
 | The same with opaque schemas | 8 + 6 | 8 + 6 |
 | Page on six nodes | 1 + 1 | 1 + 3 |
