@@ -539,6 +539,9 @@ importers:
       '@titan/client':
         specifier: workspace:^
         version: link:../../packages/client
+      '@titan/collections':
+        specifier: workspace:^
+        version: link:../../packages/collections
       '@titan/node':
         specifier: workspace:^
         version: link:../node
@@ -584,6 +587,9 @@ importers:
       '@titan/client':
         specifier: ^0.9.0
         version: link:../../packages/client
+      '@titan/collections':
+        specifier: ^0.9.0
+        version: link:../../packages/collections
       '@titan/proto':
         specifier: ^0.9.0
         version: link:../../packages/proto
@@ -633,9 +639,6 @@ importers:
       '@opentelemetry/sdk-trace':
         specifier: 'catalog:'
         version: 3.2.0(@opentelemetry/api@1.10.0)
-      '@titan/collections':
-        specifier: workspace:^
-        version: link:../../packages/collections
       '@titan/console':
         specifier: workspace:^
         version: link:../console

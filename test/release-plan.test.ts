@@ -57,7 +57,8 @@ test("each published package contains the packages that its sources and its buil
     "@titan/cli": "backup client collections kv-common platform proto ring",
     "@titan/client": "backup kv-common platform proto ring",
     "@titan/collections": "kv-common platform",
-    "@titan/node": "backup bitcask client console kv-common platform proto raft ring versions",
+    "@titan/node":
+      "backup bitcask client collections console kv-common platform proto raft ring versions",
     "@titan/proto": "",
     "@titan/raft": "kv-common platform",
     "@titan/ring": "platform",

@@ -6,7 +6,12 @@ import { NICE_GRPC, niceGrpcBundle } from "../../scripts/build/dependency-bundle
 import { defineModuleUrl, programBundle } from "../../scripts/build/program-bundle.js";
 import { logSites } from "./log-sites.config.js";
 
-const EXTERNAL = ["@opentelemetry/api", "@titan/client", "@prometheus-io/client"];
+const EXTERNAL = [
+  "@opentelemetry/api",
+  "@titan/client",
+  "@titan/collections",
+  "@prometheus-io/client",
+];
 const program = programBundle("src/wiring/process.ts", EXTERNAL);
 
 export default defineConfig(({ clean }) => {

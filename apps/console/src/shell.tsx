@@ -10,7 +10,9 @@ import { UsersPage } from "./pages/admin/users.js";
 import { OverviewPage } from "./pages/cluster/overview.js";
 import { ShardsPage } from "./pages/cluster/shards.js";
 import { SlowCallsPage } from "./pages/cluster/slow-calls.js";
+import { CollectionsPage } from "./pages/collections/collections.js";
 import { KeysPage } from "./pages/keys/keys.js";
+import { QueuesPage } from "./pages/queues/queues.js";
 import { elapsedSince, pagePath, THEMES, theme } from "./state/browser.js";
 import { keepFocusWithin } from "./state/focus.js";
 import { token } from "./state/http.js";
@@ -45,6 +47,8 @@ const PAGES: readonly Page[] = [
   { path: "shards", title: "Shards", icon: "shards", View: ShardsPage },
   { path: "slow-calls", title: "Slow calls", icon: "clock", View: SlowCallsPage, needsAdmin: true },
   { path: "keys", title: "Keys", icon: "key", View: KeysPage, group: "Data" },
+  { path: "collections", title: "Collections", icon: "table", View: CollectionsPage },
+  { path: "queues", title: "Queues", icon: "queue", View: QueuesPage },
   { path: "keyspaces", title: "Keyspaces", icon: "layers", View: KeyspacesPage },
   {
     path: "users",

@@ -36,6 +36,20 @@ export async function addSampleData(client: TitanClient): Promise<void> {
   await client.access.createToken("reports", { ttlMs: 90 * 86_400_000 });
 }
 
+/** Text that would run as a script if a page took it for HTML. */
+export const MARKUP = '"><img src=x onerror=alert(1)><script>alert(2)';
+
+/** Returns the token of a new user who has only these grants. */
+export async function tokenWith(
+  client: TitanClient,
+  user: string,
+  grants: Parameters<TitanClient["access"]["grantRole"]>[1],
+): Promise<string> {
+  await client.access.grantRole(user, grants);
+  await client.access.createUser(user, { roles: [user] });
+  return (await client.access.createToken(user)).token;
+}
+
 export async function addSiblings(
   client: TitanClient,
   key: string,

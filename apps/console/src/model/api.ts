@@ -2,6 +2,7 @@
 import type { ConsoleApi, Overview } from "../../../node/src/frontends/console/api.js";
 
 export type * from "../../../node/src/frontends/console/api.js";
+export type * from "../../../node/src/frontends/console/stored-api.js";
 
 export type RequestOf<Name extends keyof ConsoleApi> = ConsoleApi[Name]["request"];
 export type ResponseOf<Name extends keyof ConsoleApi> = ConsoleApi[Name]["response"];

@@ -13,7 +13,7 @@ export interface Command {
 }
 
 /** A longer value, in base64, is read from a file. */
-const MAX_INLINE_LENGTH = 8192;
+export const MAX_INLINE_LENGTH = 8192;
 
 /** Always names the endpoint, because `TITAN_ENDPOINTS` may point to another cluster. */
 export function toShell(commands: readonly Command[], endpoint: string): string {
@@ -84,9 +84,13 @@ function condition({ revision, context }: RequestOf<"delete">): Options {
   return { context: [context.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "")] };
 }
 
+function bypass({ bypassCollections }: Pick<RequestOf<"put">, "bypassCollections">): Options {
+  return { "bypass-collections": bypassCollections };
+}
+
 function put(request: RequestOf<"put">): Command[] {
   const name = request.context === undefined ? "cas" : "put";
-  const options = { ...condition(request), ttl: duration(request.ttlMs) };
+  const options = { ...condition(request), ...bypass(request), ttl: duration(request.ttlMs) };
   if (request.value.length > MAX_INLINE_LENGTH)
     return onKey(name, request, { ...options, file: "VALUE_FILE" });
   const [value, encoding] = encode(request.value);
@@ -121,10 +125,10 @@ export const COMMANDS: { readonly [Name in ActionName]: (request: RequestOf<Name
     put,
     delete: (request) =>
       request.context === undefined
-        ? onKey("cas", request, { remove: true, ...condition(request) })
+        ? onKey("cas", request, { remove: true, ...condition(request), ...bypass(request) })
         : onKey("delete", request, condition(request)),
-    deletePrefix: ({ keyspace, prefix }) =>
-      onKey("delete", { keyspace, key: prefix }, { prefix: true }),
+    deletePrefix: ({ keyspace, prefix, ...rest }) =>
+      onKey("delete", { keyspace, key: prefix }, { prefix: true, ...bypass(rest) }),
     createKeyspace: ({ name, defaultTtlMs, quorum }) =>
       command("keyspace create", [name], {
         "default-ttl": duration(defaultTtlMs),
@@ -164,6 +168,6 @@ export function getCommand(request: RequestOf<"get">, siblings: boolean): Comman
   return onKey("get", request, { siblings });
 }
 
-export function persistCommand(request: RequestOf<"get">): Command[] {
-  return onKey("persist", request, {});
+export function persistCommand(request: RequestOf<"put">): Command[] {
+  return onKey("persist", request, bypass(request));
 }

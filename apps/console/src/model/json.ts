@@ -44,3 +44,10 @@ export function indentJson(json: string): string {
     .map(({ text }) => text)
     .join("");
 }
+
+/** Removes the white space between the tokens of valid JSON. */
+export function compactJson(json: string): string {
+  return layOutJson(json)
+    .map(({ text }) => text.trim())
+    .join("");
+}

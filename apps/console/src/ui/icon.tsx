@@ -10,6 +10,8 @@ const PATHS = {
   user: "M8 8a4 4 0 1 0 8 0a4 4 0 1 0-8 0M4 21c1-8 15-8 16 0",
   shield: "M12 3l8 3v6c0 5-4 8-8 9-4-1-8-4-8-9V6z",
   folder: "M3 5h6l2 3h10v11H3z",
+  table: "M3 5h18v14H3zM3 10h18M9 10v9",
+  queue: "M4 6h10M4 12h10M4 18h10M18 6v12M15.5 15.5 18 18l2.5-2.5",
   ok: `${CIRCLE}M8 12l3 3 5-6`,
   info: `${CIRCLE}M12 11v5M12 8v.1`,
   warning: "M12 3l10 17H2zM12 10v4M12 17v.1",

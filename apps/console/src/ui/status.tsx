@@ -15,7 +15,7 @@ interface Parent {
   children?: ComponentChildren;
 }
 
-export function Badge({ tone, children }: Parent & { tone?: Tone }): VNode {
+export function Badge({ tone, children }: Parent & { tone?: Tone | undefined }): VNode {
   return <span class={`badge ${tone ?? ""}`}>{children}</span>;
 }
 
@@ -47,12 +47,13 @@ export function Notice({ tone, title, children }: Parent & { tone: Tone; title: 
   );
 }
 
+export function asSentence(message: string): string {
+  return message.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase()).replace(/\.?$/, ".");
+}
+
 export function Failure({ error, children }: Parent & { error: Error }): VNode {
-  const sentence = error.message
-    .replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase())
-    .replace(/\.?$/, ".");
   return (
-    <Notice tone="problem" title={sentence}>
+    <Notice tone="problem" title={asSentence(error.message)}>
       {error instanceof CallError && <code>{error.code}</code>} {children}
     </Notice>
   );

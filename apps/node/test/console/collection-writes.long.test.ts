@@ -1,3 +1,5 @@
+import { openCollection } from "@titan/collections";
+import { openQueue } from "@titan/collections/queue";
 import { afterAll, expect, test } from "vitest";
 import { TlsRig } from "../tls/rig.js";
 import { Browser, b64 } from "./browser.js";
@@ -11,7 +13,7 @@ test("editing a collection's keys marks it as modified directly, unless the whol
   const browser = new Browser(node);
   for (const key of ["definition", "r#s:a", "i#n.1#s:a"]) await client.put(`users#${key}`, "{}");
   const keyspace = "default";
-  const record = { keyspace, key: b64("users#r#s:b") };
+  const record = { keyspace, key: b64("users#r#s:b"), bypassCollections: true };
   const effects = async ({ warning }: { warning?: string | undefined }): Promise<unknown[]> => [
     warning,
     await client.delete("users#unverified"),
@@ -19,7 +21,7 @@ test("editing a collection's keys marks it as modified directly, unless the whol
   const marked = [expect.stringContaining('call rebuild() on "users"'), true];
   const put = () => browser.call("put", { ...record, value: b64("{}") });
   const deletePrefix = (prefix: string) =>
-    browser.call("deletePrefix", { keyspace, prefix: b64(prefix) });
+    browser.call("deletePrefix", { keyspace, prefix: b64(prefix), bypassCollections: true });
 
   const created = await put();
   expect(await effects(created)).toEqual(marked);
@@ -36,4 +38,50 @@ test("editing a collection's keys marks it as modified directly, unless the whol
   expect(await client.getEntry("users#unverified")).not.toHaveProperty("ttlMs");
   await deletePrefix("users#definition");
   expect(await client.has("users#unverified")).toBe(false);
+});
+
+test("a direct write to a collection or queue is refused, and one to a similar key is not", async () => {
+  const node = await rig.node({ consoleAddr: "127.0.0.1:0", shards: 1 });
+  const client = rig.client({ endpoints: [node.address] });
+  const browser = new Browser(node);
+  await (await openCollection(client, "app/users", { key: "id" })).put({ id: "a" });
+  await (await openQueue(client, "mails")).add({});
+  const keyspace = "default";
+  const put = (key: string) => browser.call("put", { keyspace, key: b64(key), value: "" });
+  const deletePrefix = (prefix: string) =>
+    browser.call("deletePrefix", { keyspace, prefix: b64(prefix) });
+  const before = await client.count();
+  for (const write of [
+    () => put("app/users#r#s:b"),
+    () => put("mails~queue{mails}#job#x"),
+    () => browser.call("delete", { keyspace, key: b64("app/users#definition"), revision: 1 }),
+    () => deletePrefix("app/"),
+    () => deletePrefix("app/users#r"),
+    () => deletePrefix("mai"),
+  ]) {
+    await expect(write()).rejects.toThrow("400 KEY_OWNED");
+  }
+  expect(await client.count()).toBe(before);
+  expect(await put("issues#r#s:1")).toMatchObject({ applied: true });
+  expect(await deletePrefix("issues")).toMatchObject({ deleted: 1 });
+});
+
+test("a repeated save of a record counts as applied, and a save over an unseen change does not", async () => {
+  const node = await rig.node({ consoleAddr: "127.0.0.1:0", shards: 1 });
+  const users = await openCollection(rig.client({ endpoints: [node.address] }), "users", {
+    key: "id",
+  });
+  const browser = new Browser(node);
+  await users.put({ id: 1, age: 1 });
+  const target = { keyspace: "default", name: "users", key: 1 };
+  const { entry } = await browser.call("getRecord", target);
+  const save = (age: number) =>
+    browser.call("saveRecord", {
+      ...target,
+      version: entry?.version,
+      json: `{"id":1,"age":${age}}`,
+    });
+  const applied = [await save(2), await save(2), await save(3)].map((one) => one.applied);
+  expect(applied).toEqual([true, true, false]);
+  expect(await users.get(1)).toEqual({ id: 1, age: 2 });
 });

@@ -9,15 +9,17 @@ import { useQuery } from "../../state/query.js";
 import { type Action, ActionDialog } from "../../ui/action-dialog.js";
 import { Loaded, Notice } from "../../ui/status.js";
 import { KeyConflict } from "./key-conflict.js";
+import { useBypass } from "./owned-keys.js";
 import { goTo, type Place } from "./place.js";
 import { conditionOf, readKey, type Snapshot } from "./snapshot.js";
 
 export function DeleteKey({ place, snapshot }: { place: Place; snapshot: Snapshot }): VNode {
   const conflict = useSignal<Snapshot | undefined>(undefined);
   const target = { keyspace: place.keyspace, key: btoa(place.key) };
-  const request = { ...target, ...conditionOf(conflict.value ?? snapshot) };
+  const bypass = useBypass();
+  const request = { ...target, ...bypass.request, ...conditionOf(conflict.value ?? snapshot) };
   const run: Action["run"] = async () => {
-    const { applied, warning } = await call("delete", request);
+    const { applied, warning } = await bypass.observe(call("delete", request));
     // In a quorum keyspace, a delete succeeds but leaves concurrent values in place.
     const current = applied && request.context === undefined ? undefined : await readKey(target);
     if (current?.entry) {
@@ -41,19 +43,24 @@ export function DeleteKey({ place, snapshot }: { place: Place; snapshot: Snapsho
       ) : (
         <p>This cannot be undone.</p>
       )}
+      {bypass.field}
     </ActionDialog>
   );
 }
 
 export function DeletePrefix({ place: { keyspace, prefix } }: { place: Place }): VNode {
-  const request = { keyspace, prefix: btoa(prefix) };
-  const preview = useQuery((signal) => call("previewDelete", request, signal), []);
+  const target = { keyspace, prefix: btoa(prefix) };
+  const bypass = useBypass();
+  const request = { ...target, ...bypass.request };
+  const preview = useQuery((signal) => call("previewDelete", target, signal), []);
   const deleted = useSignal(0);
   const run: Action["run"] = async (closed) => {
     let warning: string | undefined;
     let cursor: string | undefined;
     do {
-      const batch: ResponseOf<"deletePrefix"> = await call("deletePrefix", { ...request, cursor });
+      const batch: ResponseOf<"deletePrefix"> = await bypass.observe(
+        call("deletePrefix", { ...request, cursor }),
+      );
       deleted.value += batch.deleted;
       cursor = batch.cursor;
       warning ??= batch.warning;
@@ -94,6 +101,7 @@ export function DeletePrefix({ place: { keyspace, prefix } }: { place: Place }):
           </div>
         )}
       </Loaded>
+      {bypass.field}
       {deleted.value > 0 && (
         <Notice tone="info" title="Closing this dialog stops the deletion.">
           {counted(deleted.value, "key")} deleted so far.

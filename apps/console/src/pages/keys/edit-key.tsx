@@ -10,6 +10,7 @@ import { folderOf } from "../../model/listing.js";
 import { call } from "../../state/http.js";
 import { type Action, ActionDialog } from "../../ui/action-dialog.js";
 import { required, TextField } from "../../ui/fields.js";
+import { ValueView } from "../../ui/value-view.js";
 import {
   type Expiry,
   ExpiryFields,
@@ -19,10 +20,10 @@ import {
   unexpiredMs,
 } from "./expiry.js";
 import { KeyConflict } from "./key-conflict.js";
+import { useBypass } from "./owned-keys.js";
 import { delimiter, goTo, keyspaceNamed, type Place } from "./place.js";
 import { conditionOf, readKey, type Snapshot } from "./snapshot.js";
 import { ValueEditor } from "./value-editor.js";
-import { ValueView } from "./value-view.js";
 
 export function EditKey({ place, snapshot }: { place: Place; snapshot?: Snapshot }): VNode {
   const { keyspace } = place;
@@ -34,6 +35,7 @@ export function EditKey({ place, snapshot }: { place: Place; snapshot?: Snapshot
   const expiry = useSignal<Expiry>(snapshot ? "keep" : "default");
   const ttl = useSignal("");
   const refusal = useSignal<{ key: Bytes; current: Snapshot } | undefined>(undefined);
+  const bypass = useBypass();
   const key = parseEscaped(name.value);
   const conflict = refusal.value?.key === key ? refusal.value.current : undefined;
   const seen = conflict ?? snapshot;
@@ -43,13 +45,14 @@ export function EditKey({ place, snapshot }: { place: Place; snapshot?: Snapshot
     const request = {
       ...target,
       ...conditionOf(seen),
+      ...bypass.request,
       value: btoa(fromDraft(draft.value)),
       ...toExpiryRequest(expiry.value, ttl.value, snapshot),
     };
     const run: Action["run"] = async () => {
       // Each sibling has its own TTL, and the server does not know which one was chosen.
       const ttlMs = request.ttlMs ?? (siblings.length > 1 ? unexpiredMs(seen) : undefined);
-      const { applied, warning } = await call("put", { ...request, ttlMs });
+      const { applied, warning } = await bypass.observe(call("put", { ...request, ttlMs }));
       const current = applied ? undefined : await readKey(target);
       // A save whose reply was lost makes its own repetition conflict.
       if (current === undefined || isSaved(request, { seen, current, sinceMs })) {
@@ -89,6 +92,7 @@ export function EditKey({ place, snapshot }: { place: Place; snapshot?: Snapshot
         canKeep={snapshot !== undefined && seen?.entry !== undefined}
         hasConflict={snapshot !== undefined && conflict !== undefined}
       />
+      {bypass.field}
     </ActionDialog>
   );
 }

@@ -1,9 +1,9 @@
 import type { VNode } from "preact";
 import { Conflict } from "../../ui/conflict.js";
 import { Fact } from "../../ui/layout.js";
+import { ValueView } from "../../ui/value-view.js";
 import type { Snapshot } from "./snapshot.js";
 import { Ttl } from "./ttl.js";
-import { ValueView } from "./value-view.js";
 
 /** @param opened the key as the user opened it, unless it is new */
 export function KeyConflict({

@@ -11,12 +11,13 @@ import { Icon } from "../../ui/icon.js";
 import { Fact } from "../../ui/layout.js";
 import { CliSnippet } from "../../ui/snippet.js";
 import { Empty, Loaded, Notice } from "../../ui/status.js";
+import { ValueView } from "../../ui/value-view.js";
 import { DeleteKey } from "./delete.js";
 import { EditKey } from "./edit-key.js";
+import { OwnerNotice } from "./owned-keys.js";
 import { linkTo, type Place } from "./place.js";
 import { readKey, type Snapshot } from "./snapshot.js";
 import { Ttl } from "./ttl.js";
-import { ValueView } from "./value-view.js";
 
 export function KeyDetails({ place }: { place: Place }): VNode {
   const request = { keyspace: place.keyspace, key: btoa(place.key), stale: lacksMajority.value };
@@ -54,6 +55,7 @@ export function KeyDetails({ place }: { place: Place }): VNode {
         </div>
       </header>
       <div class="details-body">
+        {place.key.includes("#") && <OwnerNotice place={place} />}
         <Loaded query={query}>
           {(snapshot) =>
             snapshot.entry === undefined ? (

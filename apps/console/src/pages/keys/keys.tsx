@@ -3,16 +3,10 @@ import type { VNode } from "preact";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import { escapeKey, parseEscaped } from "../../model/bytes.js";
 import { folderOf } from "../../model/listing.js";
-import {
-  changeCount,
-  changes,
-  isLive,
-  isWatching,
-  lacksMajority,
-  watched,
-} from "../../state/live.js";
+import { isLive, isWatching, lacksMajority } from "../../state/live.js";
 import { actionCount } from "../../state/query.js";
 import { keyspaces, may } from "../../state/session.js";
+import { useWatch } from "../../state/watch.js";
 import { CreateButton, DialogButton } from "../../ui/dialog.js";
 import { Select, VERBATIM } from "../../ui/fields.js";
 import { Icon } from "../../ui/icon.js";
@@ -55,7 +49,7 @@ export function KeysPage(): VNode {
     (info?.quorum && "Quorum keyspaces have no watches. The list is refreshed periodically.") ||
     (!isReadable && "Open a prefix that you may read to follow its changes.") ||
     (lacksMajority.value && "Watching requires a majority of the nodes.");
-  useWatch(place, !noWatch);
+  useWatch(keyspace, prefix, !noWatch);
   const typed = useSignal(escapeKey(prefix));
   useLayoutEffect(() => void (typed.value = escapeKey(prefix)), [keyspace, prefix]);
   // The buttons act on the prefix in the field, whether or not it was submitted.
@@ -114,17 +108,6 @@ export function KeysPage(): VNode {
       )}
     </>
   );
-}
-
-function useWatch({ keyspace, prefix }: Place, isOn: boolean): void {
-  useLayoutEffect(() => {
-    changes.value = [];
-    changeCount.value = 0;
-  }, [keyspace, prefix]);
-  useLayoutEffect(() => {
-    watched.value = isOn ? { keyspace, prefix: btoa(prefix) } : undefined;
-  }, [keyspace, prefix, isOn]);
-  useLayoutEffect(() => () => void (watched.value = undefined), []);
 }
 
 function Granted({ keyspace }: { keyspace: string }): VNode {

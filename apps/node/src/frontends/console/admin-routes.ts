@@ -8,6 +8,7 @@ import { ALL_KEYSPACES } from "../../model/map/access-state.js";
 import { type Fields, type Gateway, toBase64, type UnaryName } from "./gateway.js";
 import type { KEY_ROUTES } from "./key-routes.js";
 import { count, OF_PREFIX, type Route, type Routes, route } from "./route.js";
+import type { QueueApi, RecordApi } from "./stored-api.js";
 
 const TOKEN_BYTES = 32;
 const MAX_LIST = 1000;
@@ -53,7 +54,10 @@ async function checkRoleChange(
   throw new KvError({ code: "KEYSPACE_UNKNOWN", message });
 }
 
-export const ADMIN_ROUTES: Omit<Routes, keyof typeof KEY_ROUTES | "session" | "overview"> = {
+export const ADMIN_ROUTES: Omit<
+  Routes,
+  keyof typeof KEY_ROUTES | keyof RecordApi | keyof QueueApi | "session" | "overview"
+> = {
   createKeyspace: route(
     {
       name,

@@ -6,13 +6,11 @@
  * body `{ error: ApiError }`. `api/live` answers with one `LiveEvent` per line.
  */
 import type { NodeStatus } from "@titan/client";
-
-/** Keys, prefixes and values are always bytes, in standard base64. */
-type Base64 = string;
-type Empty = Record<string, never>;
+import type { Base64, Call, Empty } from "./call.js";
+import type { Owner, QueueApi, RecordApi } from "./stored-api.js";
 
 export interface ApiError {
-  /** A reason of the gRPC API, such as `UNAUTHENTICATED` or `NO_LEADER`. */
+  /** A reason of the gRPC API, such as `UNAUTHENTICATED` or `NO_LEADER`, or a collection's code. */
   readonly code: string;
   readonly message: string;
   /** For a write: `not-applied` or `unknown`. */
@@ -148,12 +146,17 @@ interface OfPrefix {
   prefix: Base64;
 }
 
+/** Unless this is set, a write to the keys of a collection or queue fails with `KEY_OWNED`. */
+interface Bypass {
+  bypassCollections?: boolean | undefined;
+}
+
 /**
  * The version of the key that the caller last saw. In a Raft keyspace that is `revision`, with 0
  * for an absent key. In a quorum keyspace it is `context`, and a concurrent write is kept as a
  * second value (a sibling). If neither is set, the key must not exist.
  */
-interface Seen {
+interface Seen extends Bypass {
   revision?: number | undefined;
   context?: Base64 | undefined;
 }
@@ -179,12 +182,7 @@ interface QuotaLimits {
   maxRate: number;
 }
 
-interface Call<Request, Response = Empty> {
-  readonly request: Request;
-  readonly response: Response;
-}
-
-export interface ConsoleApi {
+export interface ConsoleApi extends RecordApi, QueueApi {
   /** Checks the credentials. It writes nothing and needs no majority. */
   session: Call<Empty, Session>;
   overview: Call<Empty, Overview>;
@@ -210,6 +208,12 @@ export interface ConsoleApi {
     OfKey & Stale,
     { entry?: Entry | undefined; shard: number; context?: Base64 | undefined }
   >;
+  /** Searches a bounded number of the keys that the caller may read. Pass `next` as `start`. */
+  listOwners: Call<
+    { keyspace: string; start?: Base64 | undefined },
+    { owners: Owner[]; next?: Base64 | undefined }
+  >;
+  getOwner: Call<OfKey, { owner?: Owner | undefined }>;
   /** Without `ttlMs` the key keeps its expiry. 0 is the keyspace's default, unless skipped. */
   put: Call<
     OfKey & Seen & { value: Base64; ttlMs?: number | undefined; skipDefaultTtl?: boolean },
@@ -222,7 +226,7 @@ export interface ConsoleApi {
   measureKeyspace: Call<{ keyspace: string }, { keys: number; bytes: number; isExact: boolean }>;
   /** Deletes one batch. Repeat it with `cursor` until none is returned. */
   deletePrefix: Call<
-    OfPrefix & { cursor?: Base64 | undefined },
+    OfPrefix & Bypass & { cursor?: Base64 | undefined },
     { deleted: number; cursor?: Base64 | undefined; warning?: string | undefined }
   >;
 

@@ -6,6 +6,7 @@ import { z } from "zod";
 import type { Entry, WriteResult } from "./api.js";
 import { type Gateway, toBase64 } from "./gateway.js";
 import { KeyListing, LIST_REQUEST, readOptions } from "./list-keys.js";
+import { findOwner, listOwners, refuseOwned } from "./owners.js";
 import { bytes, count, OF_PREFIX, type Routes, route } from "./route.js";
 
 const PREVIEW_COUNT = 10_000;
@@ -13,7 +14,8 @@ const PREVIEW_KEYS = 20;
 const MEASURED_BYTES = 8 * 1024 * 1024;
 
 const OF_KEY = { keyspace: z.string(), key: bytes };
-const SEEN = { ...OF_KEY, revision: count.optional(), context: bytes.optional() };
+const BYPASS = { bypassCollections: z.boolean().default(false) };
+const SEEN = { ...OF_KEY, ...BYPASS, revision: count.optional(), context: bytes.optional() };
 const stale = z.boolean().optional();
 
 /** A put, or a delete if `value` is absent. */
@@ -32,6 +34,8 @@ export const KEY_ROUTES = {
     const entry = answer.found ? toEntry(answer) : undefined;
     return { entry, shard: answer.shard, context: context && toBase64(context) };
   }),
+  getOwner: route(OF_KEY, async (target, gateway) => ({ owner: await findOwner(target, gateway) })),
+  listOwners: route({ keyspace: z.string(), start: bytes.prefault("") }, listOwners),
   put: route(
     { ...SEEN, value: bytes, ttlMs: count.optional(), skipDefaultTtl: z.boolean().optional() },
     write,
@@ -65,10 +69,14 @@ export const KEY_ROUTES = {
   deletePrefix: route(
     {
       ...OF_PREFIX,
+      ...BYPASS,
       prefix: bytes.refine(({ length }) => length > 0, "must not be empty"),
       cursor: bytes.prefault(""),
     },
-    async ({ prefix, ...rest }, gateway) => {
+    async ({ prefix, bypassCollections, ...rest }, gateway) => {
+      // The check before the first batch covers the whole prefix.
+      if (!bypassCollections && rest.cursor.length === 0)
+        await refuseOwned({ keyspace: rest.keyspace, prefix }, gateway);
       const { deleted, cursor } = await gateway.call("deleteRange", { ...rest, range: { prefix } });
       const warning = deleted > 0 ? await noteWrite(gateway, rest.keyspace, { prefix }) : undefined;
       return { deleted, cursor: toBase64(cursor) || undefined, warning };
@@ -79,6 +87,7 @@ export const KEY_ROUTES = {
 async function write(edit: Edit, gateway: Gateway): Promise<WriteResult> {
   if (gateway.isQuorum(edit.keyspace)) return writeVersion(edit, gateway);
   const { keyspace, key, value, ttlMs = 0, revision: seen = 0 } = edit;
+  if (!edit.bypassCollections) await refuseOwned({ keyspace, key }, gateway);
   const { applied, revision, current } = await gateway.call("compareAndSet", {
     keyspace,
     key,

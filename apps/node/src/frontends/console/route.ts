@@ -19,6 +19,9 @@ export const bytes = z.string().transform((text, context): Uint8Array => {
   return decoded;
 });
 export const OF_PREFIX = { keyspace: z.string(), prefix: bytes };
+export const OF_OWNER = { keyspace: z.string(), name: z.string() };
+/** The rows in one page of records or jobs. */
+export const PAGE_ROWS = 25;
 
 /** The route rejects with `FIELD_INVALID` unless the body has exactly this shape. */
 export function route<Shape extends z.ZodRawShape, Response>(

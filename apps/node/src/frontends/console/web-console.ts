@@ -22,6 +22,8 @@ import { ConsolePort, peerOf } from "./console-port.js";
 import { Gateway, type GatewayDeps, toBase64 } from "./gateway.js";
 import { KEY_ROUTES } from "./key-routes.js";
 import { liveEvents, overviewFor } from "./live.js";
+import { QUEUE_ROUTES } from "./queue-routes.js";
+import { RECORD_ROUTES } from "./record-routes.js";
 import { OF_PREFIX, type Route, type Routes, route } from "./route.js";
 import { loadFiles, type StaticFiles, sendFile, sendText } from "./static-files.js";
 
@@ -73,6 +75,8 @@ export class WebConsole {
     );
     const routes: Routes = {
       ...KEY_ROUTES,
+      ...RECORD_ROUTES,
+      ...QUEUE_ROUTES,
       ...ADMIN_ROUTES,
       session: route({}, (_request, gateway) => this.#session(gateway)),
       overview: route({}, (_request, gateway) => overviewFor(gateway, view)),

@@ -1,11 +1,11 @@
 /** Shows a value as text, JSON or hex. A large value is shown in part, to keep the page fast. */
 import type { ComponentChildren, VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
-import { type Bytes, escapeValue, hexDump, toArray } from "../../model/bytes.js";
-import { toTextDraft } from "../../model/draft.js";
-import { isJson, layOutJson } from "../../model/json.js";
-import { Segmented } from "../../ui/fields.js";
-import { Icon } from "../../ui/icon.js";
+import { type Bytes, escapeValue, hexDump, toArray } from "../model/bytes.js";
+import { toTextDraft } from "../model/draft.js";
+import { isJson, layOutJson } from "../model/json.js";
+import { Segmented } from "./fields.js";
+import { Icon } from "./icon.js";
 
 const FORMATS = ["Text", "JSON", "Hex"] as const;
 const FIRST_LENGTH = 16_384;
