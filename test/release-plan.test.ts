@@ -54,7 +54,7 @@ test("each published package contains the packages that its sources and its buil
   ]);
   expect(Object.fromEntries(contents)).toEqual({
     "@titan/bitcask": "kv-common platform",
-    "@titan/cli": "backup client collections kv-common platform proto ring",
+    "@titan/cli": "backup bitcask client collections kv-common platform proto ring",
     "@titan/client": "backup kv-common platform proto ring",
     "@titan/collections": "kv-common platform",
     "@titan/node":
