@@ -300,6 +300,7 @@ describe("status", () => {
         "data files  3",
         "disk free   64 GiB",
         "key memory  1 KiB of 1 GiB",
+        "cluster     none: the node is starting, joining, or waiting for titan init",
         "limits      key 65,535 bytes; value 4 MiB; batch 1,000 operations, 16 MiB",
         "",
       ].join("\n"),

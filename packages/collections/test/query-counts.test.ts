@@ -34,7 +34,7 @@ test.each(QUERIES)(
     const added = query.reverse ? ["i8", "i3"] : ["i3", "i8"];
     const source = {
       context: { keyLimit: { read } },
-      plan: { prefix: "", base: "", from: "0", to: "9", type: "#s:", ...query },
+      plan: { prefix: "", base: "", from: "0", to: "9", type: "#s:", bounds: [], ...query },
       start: "i",
       pending: {
         added: new Map(added.map((key) => [key, "id"])),

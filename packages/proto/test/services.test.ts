@@ -83,7 +83,7 @@ test("a request that cannot be encoded fails at the caller and is not sent", asy
   expect(calls).toBe(0);
 });
 
-test("read-only methods declare an idempotency level", () => {
+test("methods that may be repeated declare an idempotency level", () => {
   const methods = { ...KvServiceDefinition.methods, ...ClusterServiceDefinition.methods };
   const harmless = Object.values(methods)
     .filter(({ options }) => "idempotencyLevel" in options)
@@ -95,6 +95,7 @@ test("read-only methods declare an idempotency level", () => {
     "GetStatus",
     "ListKeyspaces",
     "GetClusterMap",
+    "InitCluster",
     "Hello",
   ]);
 });

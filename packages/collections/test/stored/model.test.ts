@@ -44,8 +44,8 @@ const addLevel = {
 function openProgram(db: Db, isDeriving: boolean, isNew: boolean) {
   const all = {
     ...indexes,
-    ...(isDeriving && { word: { fields: ["words[]"] } }),
-    ...(isNew && { level: { fields: ["level"] } }),
+    ...(isDeriving && { word: { fields: ["words[]"] as const } }),
+    ...(isNew && { level: { fields: ["level"] as const } }),
   };
   return openCollection(db, "users", {
     schema: (isDeriving ? schema : plainSchema) as typeof schema,
@@ -144,7 +144,7 @@ test.each(Object.keys(BACKENDS))(
           items.filter(({ plan }) => plan === "pro").length,
         );
         if (isDeriving) {
-          const byWord = Reflect.get(program.by, "word") as typeof program.by.paying;
+          const byWord = Reflect.get(program.by, "word") as unknown as typeof program.by.paying;
           const birds = items.filter(({ title }) => title.includes("birds"));
           assert.equal(await byWord.count({ prefix: ["birds"] }), birds.length);
         }
