@@ -11,7 +11,7 @@ install_chart() {
 admits_only_with_token() {
   local endpoint=--endpoint=titan.titan.svc.cluster.local:7420
   fails_with 'requires TLS' titan "$endpoint" get greeting
-  fails_with 'send a token' titan "$endpoint" --tls-ca-file certs/ca.crt get greeting
+  fails_with 'neither a token' titan "$endpoint" --tls-ca-file certs/ca.crt get greeting
 }
 
 rolling_upgrade() {
