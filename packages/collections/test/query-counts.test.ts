@@ -34,7 +34,15 @@ test.each(QUERIES)(
     const added = query.reverse ? ["i8", "i3"] : ["i3", "i8"];
     const source = {
       context: { keyLimit: { read } },
-      plan: { prefix: "", base: "", from: "0", to: "9", type: "#s:", bounds: [], ...query },
+      plan: {
+        prefix: "",
+        base: "",
+        from: "0",
+        to: "9",
+        type: "#s:",
+        bounds: [{ name: "gte", value: "0" }],
+        ...query,
+      },
       start: "i",
       pending: {
         added: new Map(added.map((key) => [key, "id"])),

@@ -89,6 +89,18 @@ const rounds = fc.array(fc.array(step, { minLength: 1, maxLength: 3 }), {
   maxLength: 12,
 });
 
+const stepOf = <Kind extends string>(kind: Kind, id: number = 1) => {
+  const record = { id, joined: "2027-01-08", title: "garden birds", email: `ada${id}@example.com` };
+  return { kind, record, other: record, field: "email" as const };
+};
+/** The program settles a marker while the last definition that it has read says that there are none. */
+const LATE_MARKER = [
+  [stepOf("put")],
+  [stepOf("put", 3), stepOf("put")],
+  [stepOf("deploy"), stepOf("put")],
+  [stepOf("replace")],
+];
+
 test.each(Object.keys(BACKENDS))(
   `on the %s, a tool's writes leave verify() no problem, and the program's queries right (seed ${SEED})`,
   { timeout: 600_000 },
@@ -153,6 +165,6 @@ test.each(Object.keys(BACKENDS))(
         await close();
       }
     });
-    await fc.assert(property, { seed: SEED, numRuns: RUNS });
+    await fc.assert(property, { seed: SEED, numRuns: RUNS, examples: [[false, LATE_MARKER]] });
   },
 );
