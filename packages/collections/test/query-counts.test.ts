@@ -40,7 +40,7 @@ test.each(QUERIES)(
         from: "0",
         to: "9",
         type: "#s:",
-        bounds: [{ name: "gte", value: "0" }],
+        bounds: [{ name: "gte", value: "a" }],
         ...query,
       },
       start: "i",

@@ -103,7 +103,9 @@ test("the record is the same whether it is buffered or stored, and has its docum
       "00000c01b8dac5b400000000000000000000=010180e896d68d370201070000000405000202",
     ]
   `);
-  expect(Buffer.from(fixture.log[1]?.data ?? []).toString("hex")).toMatchInlineSnapshot(`"010500b4c5dab80100000801b8dac5b40000000000000000000002010700000001016e000100"`);
+  expect(Buffer.from(fixture.log[1]?.data ?? []).toString("hex")).toMatchInlineSnapshot(
+    `"010500b4c5dab80100000801b8dac5b40000000000000000000002010700000001016e000100"`,
+  );
 });
 
 test.each([
