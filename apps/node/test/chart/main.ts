@@ -171,7 +171,7 @@ async function checkProtection(): Promise<void> {
   const stated = variable("TITAN_INSECURE", "true");
   for (const values of [{ insecure: true }, stated, { insecure: true, ...stated }]) {
     const statements = (await renderExactly(values)).match(/\w*insecure.*\s+.*/gi);
-    assert.match(`${statements}`, /^TITAN_INSECURE\s+value: "true"$/);
+    assert.match(statements?.join() ?? "", /^TITAN_INSECURE\s+value: "true"$/);
   }
 }
 

@@ -20,12 +20,12 @@ interface Holder {
 
 /** One transaction's calls on one key. */
 export class KeyCalls {
-  readonly #tx: Transaction<string>;
+  readonly #tx: Transaction;
   readonly #queue: ReturnType<Queue<string>["in"]>;
   readonly #root: string;
   readonly #key: string;
 
-  constructor(tx: Transaction<string>, queue: Queue<string>, key: string) {
+  constructor(tx: Transaction, queue: Queue<string>, key: string) {
     const { name } = queue;
     this.#tx = tx;
     this.#queue = queue.in(tx);

@@ -6,9 +6,9 @@
 import type { Connection, TitanClient } from "@titan/client";
 import { unlessAborted } from "@titan/platform";
 import { METHODS, type Methods } from "@titan/proto";
-import { Status } from "nice-grpc-common";
 import type { ResponseOf } from "../../calls/rpc/calls.js";
 import { CallError } from "../../calls/rpc/rpc-error.js";
+import { statusNumberOf } from "../grpc/grpc-status.js";
 import { fromLibrary } from "./api-error.js";
 import type { Fields, Gateway, UnaryName } from "./gateway.js";
 
@@ -23,8 +23,9 @@ export async function withClient<Result>(
   const sdk = await import("@titan/client");
   const connection = connectionOf(gateway, (error) => {
     if (!(error instanceof CallError)) return error;
-    const { status, message, reason, metadata, retryMs: retryAfterMs } = error.failure;
-    const failure = { status: Status[status], message, info: { reason, metadata }, retryAfterMs };
+    const status = statusNumberOf(error.failure);
+    const { message, reason, metadata, retryMs: retryAfterMs } = error.failure;
+    const failure = { status, message, info: { reason, metadata }, retryAfterMs };
     return new sdk.RpcFailure(failure, { cause: error });
   });
   const client = new sdk.TitanClient(

@@ -14,6 +14,11 @@ import type { FailureStatus } from "../../calls/rpc/rpc-error.js";
 
 const DETAILS_KEY = "grpc-status-details-bin";
 
+/** The number of a failure's gRPC status. */
+export function statusNumberOf({ status }: FailureStatus): number {
+  return Status[status];
+}
+
 /** A failure as grpc-js sends it. */
 export async function toGrpcStatus(failure: FailureStatus): Promise<StatusObject> {
   const trailer = Metadata();
