@@ -13,7 +13,7 @@ const SERVER_LAYERS = {
   recovery: ["cuts", "backup", "snapshots", "feed", "standby"],
   "http-server": [],
   monitoring: [],
-  frontends: ["console", "grpc", "http", "grpc-web"],
+  frontends: ["grpc", "console", "http", "grpc-web"],
   wiring: [],
 };
 const SDK_LAYERS = {
