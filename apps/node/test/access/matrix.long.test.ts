@@ -118,8 +118,8 @@ async function createUsers(caFile: string): Promise<Map<string, string | undefin
 }
 
 async function pipelined(client: RawClient, $case: string, value: unknown): Promise<string> {
-  const call =
-    $case in SERVICES.transaction.methods ? { [$case]: value } : { call: { $case, value } };
+  const hasOwnField = $case in SERVICES.transaction.methods || $case in SERVICES.snapshot.methods;
+  const call = hasOwnField ? { [$case]: value } : { call: { $case, value } };
   const frames = Readable.from([{ calls: [{ id: 1, ...call }] }]);
   let status: string | undefined;
   for await (const { answers } of client.pipeline(frames)) {
