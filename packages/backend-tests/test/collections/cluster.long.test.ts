@@ -168,8 +168,8 @@ test("the address book example moves to a cluster with an export, an import and 
   );
   const line = /^ \* +(const open = .*)$/m.exec(source)![1]!;
   const connected = line.replace(
-    "TitanClient({",
-    `TitanClient({ endpoints: ["${endpoint}"], timeoutMs: 120_000,`,
+    "TitanClient()",
+    `TitanClient({ endpoints: ["${endpoint}"], timeoutMs: 120_000 })`,
   );
   const after = await load("after.ts", source.replace(/^const open = .*$/m, connected));
   onTestFinished(() => after.close());
