@@ -87,10 +87,10 @@ describe.each(["cluster", "test server"])("%s", (backend) => {
     expect(await expiringKeys(db)).toEqual([]);
   });
 
-  test("of a schedule, only the countdown expires", async () => {
+  test("no key of a schedule expires", async () => {
     const db = await create("schedule", TTL);
     await (await openQueue(db, "q")).schedule("s", 1, { cron: "@yearly" });
-    expect(await expiringKeys(db)).toHaveLength(1);
+    expect(await expiringKeys(db)).toEqual([]);
   });
 
   test("a store that cannot skip it, like a node of 0.8.0, is refused and stays empty", async () => {
