@@ -57,8 +57,8 @@ test("keys are counted on the nodes, and a hash tag involves one shard", async (
   const sent = (name: string): number =>
     calls.mock.calls.filter(([, call]) => call.name === name).length;
   expect(await tagged.count()).toBe(1500);
-  expect(sent("takeShardCut")).toBeGreaterThan(0);
-  expect(sent("takeCut")).toBe(0);
+  // One shard counts at one instant without any cut.
+  expect([sent("takeShardCut"), sent("takeCut")]).toEqual([0, 0]);
   expect([await spread.count(), await spread.count({ limit: 1200 })]).toEqual([1500, 1200]);
   expect(sent("scanSnapshot")).toBe(0);
 

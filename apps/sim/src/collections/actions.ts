@@ -328,7 +328,9 @@ function argumentOf(query: Query, options: CallOptions): object {
 }
 
 function pageArgumentOf(query: Query, options: CallOptions): object {
-  return { ...argumentOf(query, options), offset: offsetOf(query) };
+  const offset = offsetOf(query);
+  // The last release refuses the option, even with the value 0.
+  return { ...argumentOf(query, options), ...(offset > 0 && { offset }) };
 }
 
 function offsetOf({ offset = 0, after }: Query): number {
