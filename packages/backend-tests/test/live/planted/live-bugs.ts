@@ -15,8 +15,8 @@ export const LIVE_BUGS = [
       const read = pageReader(context, scope, target);
       const head = await read({ ...plan, options }, { after: undefined, limit: 1, kind: "page" });
       const rest = { after: head.last, limit: limit - 1, kind: "page" };
-      const tail = head.last && (await read({ ...plan, options, after: head.last }, rest));
-      const result = tail ? { ...head, rows: [...head.rows, ...tail.rows], last: tail.last } : head;`,
+      const second = head.last && (await read({ ...plan, options, after: head.last }, rest));
+      const result = second ? { ...head, rows: [...head.rows, ...second.rows], last: second.last } : head;`,
     breaks: "every page was once stored",
   },
   {
