@@ -9,7 +9,7 @@ const PRELUDE = `
 import { classifyError, type KeyValueStore, REMOVE, type TypedBitcask } from "@titan/bitcask";
 import type { SharedBitcask } from "@titan/bitcask/shared";
 import type { TitanClient } from "@titan/client";
-import { isCollectionError, openCollection, unchecked } from "@titan/collections";
+import { allOf, anyOf, isCollectionError, live, openCollection, openStoredCollection, unchecked } from "@titan/collections";
 import { openQueue } from "@titan/collections/queue";
 declare const error: unknown;
 const zurich = { id: 7, slug: "zurich", country: "CH", population: 341_730 };
