@@ -90,7 +90,8 @@ const rounds = fc.array(fc.array(step, { minLength: 1, maxLength: 3 }), {
 });
 
 const stepOf = <Kind extends string>(kind: Kind, id: number = 1) => {
-  const record = { id, joined: "2027-01-08", title: "garden birds", email: `ada${id}@example.com` };
+  const email = `ada${id}@example.com`;
+  const record = { id, joined: "2027-01-08", title: "garden birds", email } as const;
   return { kind, record, other: record, field: "email" as const };
 };
 /** The program settles a marker while the last definition that it has read says that there are none. */
