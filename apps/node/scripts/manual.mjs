@@ -53,9 +53,11 @@ async function run(command, status = "0", words = "") {
   if (!output.includes(words)) fail(`that does not say: ${words}`);
 }
 
-async function interrupt(command, words, expected, lines = []) {
+/** A server gets a folder of its own, and none of the operator's variables. */
+async function interrupt(command, words, expected) {
   trials += 1;
-  const one = start(`exec ${command}`, { machine: `trial-${trials}`, profile: lines });
+  const place = command.startsWith("titan-node") ? { machine: `trial-${trials}` } : { profile };
+  const one = start(`exec ${command}`, place);
   await untilSaid(one, words);
   await stop(one, "SIGINT", expected);
 }
@@ -68,7 +70,7 @@ const STEPS = [
   [/^(export .*)# on every machine$/, (line) => nodeProfile.push(line)],
   [/^((?:export|unset|\w+\(\)) .*)$/s, (line) => profile.push(line)],
   [/^(titan-node .*)# until Ctrl-C$/, (command) => interrupt(command + OWN_MACHINE, SERVING, 0)],
-  [/^(titan .*)# until Ctrl-C$/, (command) => interrupt(command, /\bn1\b/, 130, profile)],
+  [/^(titan .*)# until Ctrl-C$/, (command) => interrupt(command, /\bn1\b/, 130)],
   [/^(titan .*) &$/, (command) => startInBackground(command, profile)],
   [/^(titan-node .*)$/s, (command) => startNode(machine, command, nodeProfile)],
   [/^([^#]+)(?:# (?:exits with (\d+):|prints) (.+))?$/, run],
