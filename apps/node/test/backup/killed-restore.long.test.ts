@@ -183,9 +183,11 @@ test("a restore into a keyspace closes only that, and runs beside others", async
   expect(await restoreProblems()).toEqual([expect.stringContaining("--resume")]);
   expect(await backup(client, join(directory, "beside"))).not.toHaveProperty("duringRestore");
   await expect(restore(client, path, options)).rejects.toThrow("continue it with --resume");
-  await expect(
-    restore(client, path, { ...options, keyspaces: ["default"], resume: true }),
-  ).rejects.toThrow("another backup, moment or keyspace");
+  for (const other of [{ keyspaces: ["default"] }, { ttl: "remaining" as const }]) {
+    await expect(restore(client, path, { ...options, ...other, resume: true })).rejects.toThrow(
+      "another backup, moment, keyspace or --ttl",
+    );
+  }
 
   expect(await restore(client, path, { ...options, into: "other" })).toMatchObject({
     keys: 3,

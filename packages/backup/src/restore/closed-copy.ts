@@ -49,13 +49,14 @@ export class ClosedCopy {
     calls: ClusterCalls,
     { manifest, moment }: RestoreSource,
     { keyspaces: [saved], prefix }: Chosen,
-    { into, existing, resume }: RestoreOptions,
+    { into, existing, resume, ttl = "deadline" }: RestoreOptions,
   ): Promise<ClosedCopy | undefined> {
     if (into === undefined || existing !== undefined || prefix.length > 0) return undefined;
     if ((await nextKeyspaceId(calls)) === undefined) return undefined;
     const version = moment === undefined ? manifest.id : [manifest.clusterId, moment.restoredAt];
     const copy = new ClosedCopy(calls, into, {
-      origin: checksumOf([version, saved?.name]),
+      // `ttl` decides which expired keys the run has left out before its position.
+      origin: checksumOf([version, saved?.name, ttl]),
       baseId: manifest.id,
       keyspaceId: await newestKeyspace(calls, [{ name: into }]),
       position: 0,
@@ -109,7 +110,7 @@ export class ClosedCopy {
     const isOther = saved !== undefined && saved.origin !== own.origin;
     if (isOther || !isAsked) {
       const problem = isOther
-        ? `a restore of another backup, moment or keyspace into "${this.#into}" is unfinished: resume it`
+        ? `a restore of another backup, moment, keyspace or --ttl into "${this.#into}" is unfinished: resume it`
         : `a restore into "${this.#into}" is running or was interrupted: continue it with --resume`;
       const advice = `, or drop the keyspace ${this.#progress.name} to abandon it, which leaves the keys that it wrote`;
       throw new BackupError("BACKUP_NOT_EMPTY", problem + advice);
