@@ -22,6 +22,8 @@ interface Search {
   readonly isAutomatic?: boolean;
   /** What nodes answer besides being ready; `null` if they are down. */
   readonly answers?: Record<string, Partial<HelloResponse> | null>;
+  /** Replaces `answers` after the first round. */
+  readonly laterAnswers?: Search["answers"];
   readonly shards?: number | "auto";
 }
 
@@ -41,7 +43,7 @@ async function search({ self = "a", peers = ["a", "b", "c"], join = [], ...rest 
   };
   const hello = async (address: string) => {
     const [nodeId = ""] = address.split(":");
-    const answer = rest.answers?.[nodeId];
+    const answer = ((rounds > 0 && rest.laterAnswers) || rest.answers)?.[nodeId];
     if (answer === null) throw new DialFailure("it does not respond", false);
     const ready = {
       joinToken: nodeId,
@@ -86,6 +88,10 @@ test("a request to any initial member makes the first one create the cluster, an
   const { map } = await search({ answers: ASKED });
   expect(map?.nodes.map(({ joinToken }) => joinToken)).toEqual(["a", "b", "c"]);
   expect((await search({ self: "b", answers: ASKED })).map).toBeUndefined();
+});
+
+test("a request that may have ended before the last member started creates no cluster", async () => {
+  expect((await search({ answers: ASKED, laterAnswers: {} })).map).toBeUndefined();
 });
 
 test.each([

@@ -56,6 +56,7 @@ export async function firstMap(
     deps,
     founding.needsInit ? IS_EMPTY : "waiting for a cluster, or for all nodes of --peers",
   );
+  let wereAllReady = false;
   for (;;) {
     const [greetings, seeds] = await Promise.all([
       Promise.all(others.map((peer) => greet(peer, digest, deps))),
@@ -76,10 +77,14 @@ export async function firstMap(
     if (hasLeft && isFirst) {
       missing.push({ nodeId: self.id, address: self.grpcAddr, problem: HAS_LEFT });
     }
-    const isRequested = founding.isRequested || greetings.some(({ answer }) => answer?.hasInit);
+    // A round waits for nodes that are starting, so a request in an early answer may have ended
+    // before the last node was there. It counts only if all were ready before this round.
+    const isRequested =
+      founding.isRequested || (wereAllReady && greetings.some(({ answer }) => answer?.hasInit));
     if (isFirst && missing.length === 0 && (isRequested || founding.isAutomatic)) {
       return newMap(greetings, deps);
     }
+    wereAllReady = missing.length === 0;
     founding.missing = missing;
     reportWaiting(missing);
     // Every initial member calls every other, so a large cluster pauses longer between rounds.
