@@ -181,7 +181,13 @@ test("a restore into a keyspace closes only that, and runs beside others", async
   );
   await expect(client.keyspace("copy").get("a")).rejects.toMatchObject(REFUSAL);
   expect(await restoreProblems()).toEqual([expect.stringContaining("--resume")]);
-  expect(await backup(client, join(directory, "beside"))).not.toHaveProperty("duringRestore");
+  const [beside, during] = [join(directory, "beside"), join(directory, "during-copy")];
+  const withoutCopy = await backup(client, beside, { keyspaces: ["default"] });
+  expect(withoutCopy).not.toHaveProperty("duringRestore");
+  await backup(client, during);
+  await expect(restore(client, during, { keyspaces: ["copy"], into: "again" })).rejects.toThrow(
+    "--accept-partial",
+  );
   await expect(restore(client, path, options)).rejects.toThrow("continue it with --resume");
   for (const other of [{ keyspaces: ["default"] }, { ttl: "remaining" as const }]) {
     await expect(restore(client, path, { ...options, ...other, resume: true })).rejects.toThrow(

@@ -21,7 +21,7 @@ import type { QuorumState } from "../format/quorum-state.js";
 import { type ClusterCalls, readSettings } from "../model/cluster-calls.js";
 import { mismatch } from "../model/errors.js";
 import { PROGRESS_KEYSPACE } from "../model/options.js";
-import { findUnfinished } from "../model/progress-keyspaces.js";
+import { findUnfinishedIn } from "../model/progress-keyspaces.js";
 import { type CurrentSite, readSite, sharesRun } from "../model/site.js";
 import { isUrl } from "../storage/open-storage.js";
 import { DeltaWriter } from "./delta-writer.js";
@@ -455,7 +455,7 @@ export class CutWriter {
       ({ name }) => selection.keyspaces?.includes(name) ?? !PROGRESS_KEYSPACE.test(name),
     );
     const settings = await readSettings(this.#calls, { keyspaces }, access);
-    const isRestoring = findUnfinished(all) !== undefined;
+    const isRestoring = findUnfinishedIn(all, keyspaces) !== undefined;
     const endpoints = endpointsOf(this.#calls, site);
     const catalog = { keyspaces, settings, endpoints, ...(isRestoring && { isRestoring }) };
     const isSame = known !== undefined && JSON.stringify(known.catalog) === JSON.stringify(catalog);

@@ -52,7 +52,7 @@ export interface FeedCatalog {
   readonly settings: ClusterSettings;
   /** Some addresses of the cluster, at which a promotion checks that it has stopped. */
   readonly endpoints?: readonly string[];
-  /** Set while a restore into empty keyspaces of the cluster is unfinished. */
+  /** Set while an unfinished restore may have filled only a part of these keyspaces. */
   readonly isRestoring?: true;
 }
 

@@ -21,12 +21,11 @@ import {
   type BackupOptions,
   type BackupStream,
   isEverything,
-  PROGRESS_KEYSPACE,
   selectKeyspaces,
   TRANSFER_OPTIONS,
   toSelection,
 } from "../model/options.js";
-import { findUnfinished } from "../model/progress-keyspaces.js";
+import { findUnfinishedIn } from "../model/progress-keyspaces.js";
 import { type BackupStorage, isStorage } from "../model/storage.js";
 import { openStorage } from "../storage/open-storage.js";
 import { checkOrigin, readSeries } from "./backup-origin.js";
@@ -149,7 +148,7 @@ async function run(job: Job, mayResume: (error: unknown) => boolean): Promise<Ba
       const keyspaces = selectKeyspaces(all, selection, "cluster");
       const level = base === undefined ? 0 : base.level + 1;
       plan = { id: backupId, ...wanted, level, startedAt, keyspaces, ...(series && { series }) };
-      plan = { ...plan, ...(await checkRestore(job, all)) };
+      plan = { ...plan, ...(await checkRestore(job, all, keyspaces)) };
       if (!stale) plan = { ...plan, ...(await checkOrigin(calls, pins.all, job)) };
       const rescue = stale ? await checkPins(calls, plan, pins.all) : undefined;
       pins.prefer(rescue?.pins ?? []);
@@ -260,14 +259,14 @@ async function copyPin(copy: Copy, pin: ShardPin): Promise<string | undefined> {
 async function checkRestore(
   { options }: Job,
   all: BackupPlan["keyspaces"],
+  selected: BackupPlan["keyspaces"],
 ): Promise<Pick<BackupPlan, "duringRestore">> {
-  const progress = all.find(({ name }) => PROGRESS_KEYSPACE.test(name))?.name;
+  const progress = findUnfinishedIn(all, selected);
   if (progress === undefined) return {};
   await options.onWarning?.(
     `a restore into this cluster is unfinished, so this backup may have only a part of the keys: finish it, or drop the keyspace ${progress} if it was abandoned`,
   );
-  // A copy beside the cluster's own data must not stand in the way of restoring that data.
-  return findUnfinished(all) === undefined ? {} : { duringRestore: true };
+  return { duringRestore: true };
 }
 
 async function checkHints({ calls, writer }: Job, plan: BackupPlan): Promise<void> {

@@ -12,11 +12,28 @@ export function progressKeyspaceOfCopy(into: string): string {
   return progressKeyspaceOf({ into });
 }
 
-/** Finds the progress keyspace of a restore into an empty cluster, of which there is one at a time. */
+interface Named {
+  readonly name: string;
+}
+
+/**
+ * Finds the progress keyspace of an unfinished restore, other than a copy into one of `ignored`.
+ * By default it ignores all copies, and so finds the one restore into an empty cluster.
+ */
 export function findUnfinished(
-  keyspaces: readonly { readonly name: string }[],
+  keyspaces: readonly Named[],
+  ignored: readonly Named[] = keyspaces,
 ): string | undefined {
-  const names = keyspaces.map(({ name }) => name);
-  const all = names.filter((name) => PROGRESS_KEYSPACE.test(name));
-  return all.find((progress) => !names.some((name) => progressKeyspaceOfCopy(name) === progress));
+  const ofIgnored = new Set(ignored.map(({ name }) => progressKeyspaceOfCopy(name)));
+  return keyspaces.find(({ name }) => PROGRESS_KEYSPACE.test(name) && !ofIgnored.has(name))?.name;
+}
+
+/** Finds the progress keyspace of an unfinished restore that may concern the keyspaces of a backup. */
+export function findUnfinishedIn(
+  keyspaces: readonly Named[],
+  selected: readonly Named[],
+): string | undefined {
+  const names = new Set(selected.map(({ name }) => name));
+  const others = keyspaces.filter(({ name }) => !names.has(name));
+  return findUnfinished(keyspaces, others);
 }
