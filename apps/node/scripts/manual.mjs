@@ -89,8 +89,16 @@ async function inTime(title, work) {
   clearTimeout(late);
 }
 
+/** The upgrade page has one procedure. Its other sections list changes, and only mention commands. */
+function proceduresOf(page) {
+  const text = readFileSync(join(ROOT, "docs/operate", `${page}.md`), "utf8");
+  if (page !== "upgrade") return text;
+  const parts = text.split(/^(?=## )/m);
+  return parts.filter((part) => linesOf(part).length > 0).join("");
+}
+
 const manual = (name === "cluster" ? ["cluster"] : ["runbooks", "upgrade"])
-  .map((page) => readFileSync(join(ROOT, "docs/operate", `${page}.md`), "utf8"))
+  .map(proceduresOf)
   .join("\n")
   .replaceAll("10.0.0.", NETWORK);
 const commands = new Set(linesOf(manual).map((line) => line.replace(/ +#.*/, "")));
