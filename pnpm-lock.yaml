@@ -195,6 +195,9 @@ catalogs:
     '@fontsource-variable/inter':
       specifier: ^6.0.3
       version: 6.0.3
+    '@hono/node-server':
+      specifier: ^2.2.0
+      version: 2.2.0
     '@keyv/test-suite':
       specifier: 2.1.2
       version: 2.1.2
@@ -249,6 +252,9 @@ catalogs:
     fast-check:
       specifier: ^5.0.1
       version: 5.0.1
+    hono:
+      specifier: ^5.0.9
+      version: 5.0.9
     jsonc-parser:
       specifier: ^3.3.1
       version: 3.3.1
@@ -726,6 +732,9 @@ importers:
 
   examples:
     devDependencies:
+      '@hono/node-server':
+        specifier: 'catalog:'
+        version: 2.2.0(hono@5.0.9)
       '@titan/bitcask':
         specifier: workspace:*
         version: link:../packages/bitcask
@@ -756,6 +765,9 @@ importers:
       devalue:
         specifier: 'catalog:'
         version: 6.0.4
+      hono:
+        specifier: 'catalog:'
+        version: 5.0.9
       keyv:
         specifier: 'catalog:'
         version: 5.6.0
@@ -1708,6 +1720,12 @@ packages:
 
   '@harperfast/extended-iterable@1.0.7':
     resolution: {integrity: sha512-e2q9txmNwrRWx1Ftatl5HJrayT/EmMISTHVN2kYnNjvc3Yg8ckl+bW5Y5gKTUGTmL6lzVQ2z/jKwXB0E2ZYNnw==}
+
+  '@hono/node-server@2.2.0':
+    resolution: {integrity: sha512-eRiJ2DMgLE5RPSUmU/MApJpXf5TqK3RnGdqXldPExzX/90FdXN4o92r4TDSXowMSEJ6HSNJB6XfBiuiGsqdP4g==}
+    engines: {node: '>=22.12.0'}
+    peerDependencies:
+      hono: ^4 || ^5.0.0-0
 
   '@jridgewell/gen-mapping@0.3.13':
     resolution: {integrity: sha512-2kkt/7niJ6MgEPxF0bYdQ6etZaA+fQvDcLKckhy1yIQOzaoKjBBjSj63/aLVjYE3qhRt5dvM+uUyfCg6UKCBbA==}
@@ -3688,6 +3706,10 @@ packages:
   hasown@2.0.4:
     resolution: {integrity: sha512-T2UbfbBEF32wiepXIsMlTW9+dDYC6wMh/t/vYA4tuOMKqWz/n3vr1NFSxQiyP+zk2mXsoMA/i/7qV6LKut1t1A==}
     engines: {node: '>= 0.4'}
+
+  hono@5.0.9:
+    resolution: {integrity: sha512-J7sonTp50wpQTaiq7zAhKtBbkGMEdZ6/krYQVXItTSCd/DOg9sV9XbLakgJU7PBYatNLeiRpmtrKUzHs0PUejg==}
+    engines: {node: '>=22.12.0'}
 
   hookified@3.3.1:
     resolution: {integrity: sha512-ORUEDMQ9CkwDKKg4hAwMiCQ4famgD9kSsVzpfsDlyviBRWJ1As3M9yaJvpIH702Ru7MJGFnOLeabeHKxwqE/5A==}
@@ -5773,6 +5795,10 @@ snapshots:
 
   '@harperfast/extended-iterable@1.0.7': {}
 
+  '@hono/node-server@2.2.0(hono@5.0.9)':
+    dependencies:
+      hono: 5.0.9
+
   '@jridgewell/gen-mapping@0.3.13':
     dependencies:
       '@jridgewell/sourcemap-codec': 1.6.0
@@ -7600,6 +7626,8 @@ snapshots:
   hasown@2.0.4:
     dependencies:
       function-bind: 1.1.2
+
+  hono@5.0.9: {}
 
   hookified@3.3.1: {}
 

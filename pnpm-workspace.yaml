@@ -13,6 +13,7 @@ catalog:
   "@bufbuild/buf": 1.76.0
   "@bufbuild/protobuf": ^2.17.0
   "@fontsource-variable/inter": ^6.0.3
+  "@hono/node-server": ^2.2.0
   "@keyv/test-suite": 2.1.2
   "@noble/hashes": ^2.5.1
   # A program that registers its tracer with an older API than ours would get no spans from Titan.
@@ -32,6 +33,7 @@ catalog:
   devalue: ^6.0.4
   esbuild: ^0.28.2
   fast-check: ^5.0.1
+  hono: ^5.0.9
   jsonc-parser: ^3.3.1
   keyv: ^5.6.0
   # The adapters support both versions of Keyv, and its test suite needs version 5.
