@@ -9,6 +9,7 @@
 import { ChurnMap, type Timers, waitFor } from "@titan/platform";
 import { KvError } from "../model/kv/kv-error.js";
 import { Deadline, type RequestScope, scopeRefusal, timedOut } from "../model/request-scope.js";
+import type { RunPut } from "./commands/command-codec.js";
 import type { WriteId } from "./commands/definition.js";
 import { isSameId } from "./commands/session-id.js";
 import type { LogTail } from "./log-tail.js";
@@ -20,21 +21,27 @@ interface WriteCopiesDeps {
   readonly answerTo: (writeId: WriteId) => Uint8Array | undefined;
 }
 
-/** A write that has been proposed, and may yet be applied. */
-class Original {
+/** Writes of one session with consecutive sequence numbers. They are proposed, and may yet be applied. */
+class Originals {
   copies: Set<() => void> | undefined;
 
   constructor(
-    readonly key: number,
-    readonly writeId: WriteId,
-    readonly term: number,
+    readonly first: number,
+    readonly last: number,
   ) {}
+}
+
+interface Session {
+  readonly id: Uint8Array;
+  readonly originals: Set<Originals>;
+  /** A write with a higher sequence number is no copy, so most need no search. */
+  highest: number;
 }
 
 export class WriteCopies {
   readonly #deps: WriteCopiesDeps;
   /** By {@link keyOf}. Bounded by the writes in flight and Raft's limit on uncommitted entries. */
-  readonly #originals = new ChurnMap<number, Original>();
+  readonly #sessions = new ChurnMap<number, Session>();
 
   constructor(deps: WriteCopiesDeps) {
     this.#deps = deps;
@@ -71,37 +78,68 @@ export class WriteCopies {
     return propose(left);
   }
 
-  /** Notes a write as an original until `result` settles, or while this leader may still apply it. */
-  track(writeId: WriteId, result: Promise<unknown>): void {
-    const key = keyOf(writeId);
-    // Of two IDs with one key, only the first is tracked.
-    if (this.#originals.has(key)) return;
+  /**
+   * Notes writes as originals until `result` settles, or while this leader may still apply them.
+   * @param count how many writes of the session were proposed together, ending with `last`
+   */
+  track(last: WriteId, result: Promise<unknown>, count = 1): void {
+    const { sessionId: id, sequence } = last;
+    const key = keyOf(id);
+    const session = this.#sessions.get(key) ?? {
+      // The ID may be a view of a large message, which must not stay in memory.
+      id: new Uint8Array(id),
+      originals: new Set(),
+      highest: 0,
+    };
+    // Of two sessions with one key, only the first is tracked.
+    if (!isSameId(session.id, id)) return;
     const { tail } = this.#deps;
-    const original = new Original(key, writeId, tail.term);
-    this.#originals.set(key, original);
-    const end = (): void => this.#end(original);
+    const { term } = tail;
+    const originals = new Originals(sequence - count + 1, sequence);
+    this.#sessions.set(key, session);
+    session.originals.add(originals);
+    session.highest = Math.max(session.highest, sequence);
+    const end = (): void => {
+      session.originals.delete(originals);
+      if (session.originals.size === 0) this.#sessions.delete(key);
+      for (const wake of originals.copies ?? []) wake();
+    };
     result.then(end, (error: unknown) => {
       if (error instanceof KvError && error.outcome === "not-applied") return end();
-      return tail.decided(original.term, true).then(end);
+      return tail.decided(term, true).then(end);
     });
   }
 
-  #end({ key, copies }: Original): void {
-    this.#originals.delete(key);
-    if (copies !== undefined) for (const wake of copies) wake();
+  /** As {@link WriteCopies.track}, for puts that were proposed together. */
+  trackAll(puts: readonly RunPut[], results: readonly Promise<unknown>[]): void {
+    let count = 0;
+    puts.forEach(({ writeId }, at) => {
+      if (writeId === undefined) return;
+      count += 1;
+      if (isNext(writeId, puts[at + 1]?.writeId)) return;
+      this.track(writeId, results[at] as Promise<unknown>, count);
+      count = 0;
+    });
   }
 
-  #originalOf(writeId: WriteId): Original | undefined {
-    const original = this.#originals.get(keyOf(writeId));
-    if (original?.writeId.sequence !== writeId.sequence) return undefined;
-    return isSameId(original.writeId.sessionId, writeId.sessionId) ? original : undefined;
+  #originalOf({ sessionId, sequence }: WriteId): Originals | undefined {
+    const session = this.#sessions.get(keyOf(sessionId));
+    if (session === undefined || sequence > session.highest) return undefined;
+    if (!isSameId(session.id, sessionId)) return undefined;
+    return session.originals
+      .values()
+      .find(({ first, last }) => first <= sequence && sequence <= last);
   }
 }
 
-/** Hashes an ID to 30 bits, which V8 need not allocate. */
-function keyOf({ sessionId, sequence }: WriteId): number {
+function isNext(before: WriteId, after: WriteId | undefined): boolean {
+  return after?.sequence === before.sequence + 1 && isSameId(after.sessionId, before.sessionId);
+}
+
+/** Hashes a session's ID to 30 bits, which V8 need not allocate. */
+function keyOf(sessionId: Uint8Array): number {
   let hash = 0;
   for (let at = 0; at < sessionId.length; at += 1)
     hash = Math.imul(hash, 0x01_00_01_93) ^ (sessionId[at] as number);
-  return (hash + sequence) & 0x3f_ff_ff_ff;
+  return hash & 0x3f_ff_ff_ff;
 }

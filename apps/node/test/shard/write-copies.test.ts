@@ -75,9 +75,10 @@ test("a run is proposed only if it has no copy", async () => {
       0,
       LIMITS,
     );
-  const first = propose(1, 2) ?? [];
-  expect(propose(3, 2)).toBeUndefined();
-  await world.settled(Promise.all(first));
-  expect(propose(3, 2)).toBeUndefined();
-  expect(logged()).toBe(2);
+  const first = propose(1, 2, 4) ?? [];
+  for (const copy of [1, 2, 4]) expect(propose(5, copy)).toBeUndefined();
+  const gap = propose(3) ?? [];
+  await world.settled(Promise.all([...first, ...gap]));
+  expect(propose(5, 2)).toBeUndefined();
+  expect(logged()).toBe(4);
 });
