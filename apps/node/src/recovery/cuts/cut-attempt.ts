@@ -65,7 +65,7 @@ export interface AttemptPlan {
   readonly last: TakenCut | undefined;
 }
 
-interface Leader extends Probed {
+interface Leader {
   readonly shard: number;
   readonly generation: number;
   readonly node: number;
@@ -102,17 +102,15 @@ export class CutAttempt {
   /** @throws KvError */
   async run(): Promise<TakenCut> {
     const { clock } = this.#deps;
-    const { id, stepMs, maxFreezeMs, suspects, last, onlyShard } = this.#plan;
+    const { stepMs, maxFreezeMs, suspects, last, onlyShard } = this.#plan;
     const startedMs = clock.monotonicMs();
+    const changed = soleChangedLeader(this.#deps, onlyShard);
+    if (changed !== undefined) return this.#cutAlone(changed);
     const leaders = await probeLeaders(this.#deps, onlyShard, stepMs);
     if (last !== undefined && isUnchanged(last, leaders)) {
       return { ...last, atMs: Math.min(...leaders.map(({ atMs }) => atMs)) };
     }
-    const [only] = leaders;
-    if (only !== undefined && leaders.length === 1) {
-      const { revision, nowMs, atMs } = await this.#mark(only, 0, stepMs);
-      return { id, atMs, shards: [{ shard: only.shard, revision, nowMs, committed: [] }] };
-    }
+    if (leaders.length === 1) return this.#cutAlone(leaders[0] as Leader);
     const probedMs = clock.monotonicMs();
     this.probeMs = probedMs - startedMs;
     const tried = leaders.filter(({ shard }) => suspects.has(shard));
@@ -123,6 +121,12 @@ export class CutAttempt {
       leaders,
       Math.ceil(Math.min(maxFreezeMs, Math.max(this.#plan.freezeMs, neededMs))),
     );
+  }
+
+  async #cutAlone(leader: Leader): Promise<TakenCut> {
+    const { id, stepMs } = this.#plan;
+    const { revision, nowMs, atMs } = await this.#mark(leader, 0, stepMs);
+    return { id, atMs, shards: [{ shard: leader.shard, revision, nowMs, committed: [] }] };
   }
 
   async #cut(leaders: readonly Leader[], freezeMs: number): Promise<TakenCut> {
@@ -205,14 +209,14 @@ export function probeLeaders(
   deps: CutDeps,
   onlyShard: number | undefined,
   timeoutMs: number,
-): Promise<Leader[]> {
+): Promise<(Leader & Probed)[]> {
   const layout = layoutOf(deps.view.map);
   const shards =
     onlyShard === undefined
       ? Array.from({ length: layout.count }, (_, shard) => shard)
       : [onlyShard];
   return Promise.all(
-    shards.map(async (shard): Promise<Leader> => {
+    shards.map(async (shard): Promise<Leader & Probed> => {
       const generation = layout.generationOf(shard);
       const probing = probeShard(deps, shard, generation, { timeoutMs });
       return { shard, generation, ...(await naming(shard, probing)) };
@@ -220,7 +224,20 @@ export function probeLeaders(
   );
 }
 
-function isUnchanged({ shards }: TakenCut, leaders: readonly Leader[]): boolean {
+/**
+ * Returns this node if the cut is of one shard, which it leads and which needs a new mark. A probe
+ * would add nothing then, since only a leader with a majority can commit the mark.
+ */
+function soleChangedLeader(deps: CutDeps, onlyShard: number | undefined): Leader | undefined {
+  const layout = layoutOf(deps.view.map);
+  const shard = onlyShard ?? (layout.count === 1 ? 0 : undefined);
+  if (shard === undefined) return undefined;
+  const generation = layout.generationOf(shard);
+  if (deps.replica(shard)?.cuts.isReadyForMark(generation) !== true) return undefined;
+  return { shard, generation, node: deps.view.nodeNumber };
+}
+
+function isUnchanged({ shards }: TakenCut, leaders: readonly Probed[]): boolean {
   return leaders.every(
     ({ atMark, hasDueKeys }, at) =>
       atMark !== undefined && atMark === shards[at]?.revision && !hasDueKeys,

@@ -112,6 +112,14 @@ export class ReplicaCuts {
     return { latestChange: machine.latestChange, hasDueKeys, isNewTerm, lastMark, atMs, atMark };
   }
 
+  /** Whether the shard has changed since its last mark, and nothing is known to be in a new one's way. */
+  isReadyForMark(generation: number): boolean {
+    const { group, machine, time } = this.#deps;
+    if (group.role !== "leader" || machine.loss !== undefined || !time.isAgreed) return false;
+    if (machine.isSealed || machine.generation !== generation) return false;
+    return !machine.marks.has(machine.revision);
+  }
+
   /**
    * Proposes a mark, and blocks all later commands.
    * @returns the mark's result, and the cluster time after it was applied
