@@ -40,7 +40,7 @@ export function toBase64Url(bytes: Uint8Array): string {
 }
 
 type Field = "key" | "value";
-type Fields = { readonly [Name in Field | `${Field}Base64`]?: string | undefined };
+type Fields = { [Name in Field | `${Field}Base64`]?: string | undefined };
 
 /**
  * Reads the field `NAME`, which is text, or `NAMEBase64`.
@@ -59,12 +59,18 @@ export function readBytes(source: Fields, name: Field, path: string): Buffer {
   throw invalidField(`${path}.${name}`, `has half of a surrogate pair: use ${name}Base64`);
 }
 
-/** The field `NAME` if the bytes are text, and otherwise `NAMEBase64`. */
-export function showBytes(name: Field, bytes: Uint8Array, isAlwaysBase64 = false): Fields {
-  const buffer = bufferOf(bytes);
+/** Adds the field `NAME` to `fields` if the bytes are text, and otherwise `NAMEBase64`. */
+export function showBytes(
+  name: Field,
+  bytes: Uint8Array,
+  isAlwaysBase64 = false,
+  fields: Fields = {},
+): Fields {
+  const buffer = bytes instanceof Buffer ? bytes : bufferOf(bytes);
   const text = !isAlwaysBase64 && isUtf8(buffer) ? buffer.toString() : undefined;
-  if (text !== undefined && !CONTROL.test(text)) return { [name]: text };
-  return { [`${name}Base64`]: buffer.toString("base64") };
+  if (text !== undefined && !CONTROL.test(text)) fields[name] = text;
+  else fields[`${name}Base64`] = buffer.toString("base64");
+  return fields;
 }
 
 function bufferOf({ buffer, byteOffset, byteLength }: Uint8Array): Buffer {

@@ -52,13 +52,12 @@ export interface EntryForm {
 export function toEntry(entry: KeyValue, form: EntryForm): z.input<typeof ENTRY> {
   const { key, value, revision, ttlMs, versions } = entry;
   const hasValue = form.keysOnly !== true && form.siblings !== true;
-  return {
-    ...showBytes("key", key, form.base64),
-    ...(hasValue && showBytes("value", value, form.base64)),
-    revision,
-    ttlMs,
-    ...(versions && toVersions(versions, form)),
-  };
+  // A page has thousands of entries, and assigning their fields is much faster than spreading them.
+  const shown = showBytes("key", key, form.base64) as z.input<typeof ENTRY>;
+  if (hasValue) showBytes("value", value, form.base64, shown);
+  shown.revision = revision;
+  shown.ttlMs = ttlMs;
+  return versions ? { ...shown, ...toVersions(versions, form) } : shown;
 }
 
 export function toVersions(versions: Versions, form: EntryForm): z.input<typeof VERSIONS> {
