@@ -1,6 +1,6 @@
 /** Reads keys and pages from the current state of a shard's replica. */
 
-import { fromStoreKey, toStoreKey } from "../model/kv/keyspace.js";
+import { fromStoreKey, toMapKey, toStoreKey } from "../model/kv/keyspace.js";
 import { KvError } from "../model/kv/kv-error.js";
 import { type ScanEntry, toRevision } from "../model/kv/requests.js";
 import { noMemory, type ReadMemory } from "../model/memory-budget.js";
@@ -99,7 +99,7 @@ export async function readPage(
         const key = fromStoreKey(storeKey);
         entries.push({ key, value: page.keysOnly ? NOTHING : value, revision, expiresAtMs });
         bytes += key.length + (page.keysOnly ? 0 : value.length) + ENTRY_OVERHEAD_BYTES;
-        if (page.boundsReads === true) bytes += value.length / 16;
+        if (page.isCount === true) bytes += value.length / 16;
       }
       // Looking for a further key would read another value, probably as large.
       if (stored.length >= LARGE_BYTES && bytes >= page.maxBytes && entries.length > 0) {
@@ -116,6 +116,33 @@ export async function readPage(
     return { entries, isMore: true, nowMs, shardRevision };
   }
   return { entries, isMore: false, nowMs, shardRevision };
+}
+
+/**
+ * Counts the first keys of an ascending range in the index, and returns only the last one as an entry.
+ * No key of the range may be due to expire.
+ * @returns undefined if the index cannot answer at once
+ */
+export function countPage(
+  machine: Readable,
+  range: ShardRange,
+  maxKeys: number,
+): ShardPage | undefined {
+  const { db, nowMs } = machine;
+  const { gt, gte, lt } = storeRange(range);
+  if (lt === undefined) return undefined;
+  const from = gt === undefined ? toMapKey(gte as Uint8Array) : `${toMapKey(gt)}\0`;
+  const part = { head: "", from, to: toMapKey(lt), passes: true };
+  const counted = db.probe?.({ ...part, limit: maxKeys }, false);
+  if (counted === undefined) return undefined;
+  const isMore = counted.count === maxKeys;
+  const page = { isMore, nowMs, shardRevision: toRevision(machine.revision) };
+  if (counted.count === 0) return { ...page, entries: [] };
+  const last = (isMore ? counted : db.probe?.({ ...part, limit: 1 }, true))?.tails[0];
+  if (last === undefined) return undefined;
+  const key = fromStoreKey(Buffer.from(last, "latin1"));
+  const entry = { key, value: NOTHING, revision: toRevision(0), expiresAtMs: undefined };
+  return { ...page, entries: [entry], passed: counted.count - 1 };
 }
 
 /** Yields the records that no `take` holds. They are read lazily, so they may span several states. */

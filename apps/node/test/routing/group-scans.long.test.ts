@@ -8,6 +8,7 @@ import type { MergedPage } from "../../src/routing/merged-scan.js";
 import { LINEARIZABLE, type ReadLevel } from "../../src/routing/replication.js";
 import { servePeers } from "../../src/routing/shard-access.js";
 import { RowScan } from "../../src/shard/shard-scan.js";
+import { BufferedStore } from "../../src/shard/state/buffered-store.js";
 import { FakeCluster, routerOf } from "../support/fake-cluster.js";
 import { fakePeers } from "../support/fake-peers.js";
 import { runUntilSettled, ShardWorld } from "../support/shard-world.js";
@@ -195,10 +196,24 @@ test.each([4, 1, 0])(
   },
 );
 
-test("a key count processes fewer keys per chunk when values are large", async () => {
+test.each([true, false])(
+  "a key count reads no values, or else fewer keys per chunk if they are large (the index answers: %s)",
+  async (hasIndex) => {
+    const { pages, worldOf } = await open(4);
+    const tagged = Array.from({ length: 40 }, (_, at) => `{t}${at}`);
+    for (const key of tagged) await worldOf(key).put(key, "v".repeat(500_000));
+    if (!hasIndex) vi.spyOn(BufferedStore.prototype, "probe").mockReturnValue(undefined);
+    const reads = vi.spyOn(BufferedStore.prototype, "entriesSync");
+    const steps = await settled(pages({ ...COUNT, pageSize: 0 }));
+    expect(totalOf(steps)).toBe(100);
+    expect([steps.length > 1, reads.mock.calls.length > 0]).toEqual([!hasIndex, !hasIndex]);
+  },
+);
+
+test("a key count leaves out expired keys, and includes those that expire later", async () => {
   const { pages, worldOf } = await open(4);
-  const tagged = Array.from({ length: 40 }, (_, at) => `{t}${at}`);
-  for (const key of tagged) await worldOf(key).put(key, "v".repeat(500_000));
-  const steps = await settled(pages({ ...COUNT, pageSize: 0 }));
-  expect([totalOf(steps), steps.length > 1]).toEqual([100, true]);
+  await worldOf("soon").put("soon", "v", 50);
+  await worldOf("later").put("later", "v", 600_000);
+  for (const { clock } of worlds) clock.advance(60);
+  expect(totalOf(await settled(pages(COUNT)))).toBe(61);
 });
