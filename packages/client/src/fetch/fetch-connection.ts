@@ -152,8 +152,18 @@ export class FetchConnection implements Connection {
     const send = async (end: AbortSignal) => {
       const call = { $case: method, value: sent } as JointCall;
       const mayJoin = canOverlap && JOINED.has(method);
-      const answer = mayJoin ? await this.#callJointly(call, end, endMs, markSent) : undefined;
-      return answer ?? this.#callOnce(method, sent as never, end, endMs, markSent);
+      let hasLeft = false;
+      const onSend = (): void => {
+        hasLeft = true;
+        markSent();
+      };
+      const answer = mayJoin ? await this.#callJointly(call, end, endMs, onSend) : undefined;
+      if (answer !== undefined) return answer;
+      return this.#callOnce(method, sent as never, end, endMs, markSent).catch((error: unknown) => {
+        // Whatever ended the joint request, a node may have applied this write from it.
+        const isCopy = hasLeft && CALLS[method].kind !== "read";
+        throw isCopy && error instanceof RpcFailure ? ofCopy(error) : error;
+      });
     };
     try {
       if (this.#needsSweep) await this.#check(signal);

@@ -4,7 +4,7 @@
  * no other.
  *
  * Only calls that may be sent twice are joined. So one that a joint request cannot serve is simply
- * sent again alone, and then succeeds or fails as any other.
+ * sent again alone, where it counts as a copy.
  */
 
 import { onAbort } from "@titan/platform";

@@ -351,6 +351,27 @@ test("an abort or close() ends a call, even if fetch ignores the abort signal", 
   ]);
 });
 
+test.each([
+  ["is over a quota", () => refusal(8, "QUOTA_EXCEEDED")],
+  ["has an expired session", () => refusal(9, "SESSION_EXPIRED")],
+])("a put from a failed joint request has an unknown outcome if its copy %s", async (_, refuse) => {
+  const opened = OpenSessionResponse.create({ sessionId: new Uint8Array(16) });
+  const keys = ["a", "b", "c", "d"];
+  const { client, methods } = answered(
+    [
+      frames(toFrame(OpenSessionResponse.encode(opened).finish()), OK),
+      frames(STORED, OK),
+      frames(trailer("grpc-status:8")),
+      ...keys.map(refuse),
+    ],
+    { exactlyOnce: true },
+  );
+  await client.put("first", "v");
+  const errors = await Promise.all(keys.map((key) => client.put(key, "v").catch((error) => error)));
+  expect(methods().slice(2)).toEqual(["Pipeline", "Put", "Put", "Put", "Put"]);
+  expect(errors).toMatchObject(keys.map(() => ({ outcome: "unknown" })));
+});
+
 test("arbitrary response bytes in any chunking give a result, or an error that claims no definite outcome", async () => {
   const bytes = fc.uint8Array({ maxLength: 24 });
   const details = bytes.map((some) =>
