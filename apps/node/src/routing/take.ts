@@ -27,6 +27,7 @@ import { lockTimeout } from "../shard/replica-errors.js";
 import { withUnknownOutcome } from "./attempts.js";
 import { type Coordinator, settle } from "./coordinator.js";
 import type { MergedEntry } from "./merged-scan.js";
+import { refusalByShards } from "./named-ids.js";
 import { awaitShardCount, type ReplanDeps, replanning } from "./replan.js";
 import { planTake } from "./take-plan.js";
 
@@ -118,6 +119,10 @@ async function takeShares(
   const shares = plan
     .filter(({ limit }) => limit > 0)
     .map((share) => ({ ...share, taken: new Map<string, MergedEntry>() }));
+  const shards = shares.map(({ shard }) => shard);
+  const refusal =
+    take.holdMs === 0 ? refusalByShards(deps.view, shards, coordinator.writeId) : undefined;
+  if (refusal !== undefined) throw isRepeated ? withUnknownOutcome(refusal) : refusal;
   const { failures } = await settle(
     shares.map(({ shard, limit, maxBytes, taken }) =>
       takeShare(

@@ -237,6 +237,13 @@ export class ShardMachine implements OnDiskStateMachine {
     }
   }
 
+  /** As `ShardReplica.refusalOfSession`. */
+  refusalOfSession(sessionId: Uint8Array): KvError | undefined {
+    const state = this.#lifecycle.opened?.state;
+    const refusal = state && this.#sessions.finalRefusalOfNamed(state, sessionId);
+    return refusal && new KvError(refusal);
+  }
+
   /** The applied changes after `from`. @throws storage errors */
   changes(from: number, page: { readonly changes: number; readonly bytes: number }): ShardHistory {
     const { db, generation } = this;

@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { LINEARIZABLE, type WriteCall } from "../../src/routing/replication.js";
 import { openMachineRouter } from "../support/machine-router.js";
+import { namedId } from "../support/named-id.js";
 
 const NOTHING = new Uint8Array(0);
 let rig: Awaited<ReturnType<typeof openMachineRouter>>;
@@ -152,6 +153,50 @@ test.each(["q", "{q}"])(
     }
   },
 );
+
+describe("if one shard has forgotten a named session", () => {
+  const LATER_MS = 10 * 60_000;
+  const EXPIRED = { code: "SESSION_EXPIRED", metadata: { stamp: String(LATER_MS) } };
+  const named = (stamp: number, sequence: number): WriteCall => ({
+    ...rig.call,
+    writeId: { sessionId: namedId(stamp), sequence, acknowledgedBelow: sequence, checksum: 7 },
+  });
+  const batch = (keys: readonly string[], call: WriteCall) =>
+    rig.router.batch(
+      keys.map((key) => ({ type: "delete", key: Buffer.from(key) })),
+      true,
+      call,
+    );
+  let keys: string[];
+
+  beforeEach(async () => {
+    keys = await fill("q", 30);
+    const others = await fill("r", 30);
+    await batch(others, named(1, 1));
+    rig.controls.nowMs = LATER_MS;
+    const ofOneShard = others.filter((key) => shardOf(key) === 2);
+    await batch(ofOneShard, named(LATER_MS, 1));
+  });
+
+  test("no part of a batch is applied, so the client can send it in a new session", async () => {
+    await expect(batch(keys, named(1, 4))).rejects.toMatchObject({
+      ...EXPIRED,
+      outcome: "not-applied",
+    });
+    expect(await take("q", 30)).toEqual(keys);
+  });
+
+  test("a take removes nothing, since its retry could not return it", async () => {
+    for (const outcome of ["not-applied", "unknown"])
+      await expect(take("q", 30, named(1, 4))).rejects.toMatchObject({ ...EXPIRED, outcome });
+    expect(await take("q", 30, named(LATER_MS, 2))).toEqual(keys);
+  });
+
+  test("the session still serves the other shards", async () => {
+    const elsewhere = keys.filter((key) => shardOf(key) !== 2);
+    expect(await batch(elsewhere, named(1, 4))).toHaveLength(3);
+  });
+});
 
 test("a range deletion that fails on one shard says that others may have deleted", async () => {
   await fill("q", 30);

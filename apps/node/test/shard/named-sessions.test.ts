@@ -2,7 +2,11 @@ import { beforeEach, expect, test } from "vitest";
 import { decodeResult } from "../../src/shard/commands/command-codec.js";
 import type { WriteId } from "../../src/shard/commands/definition.js";
 import type { ShardWrite } from "../../src/shard/commands/key-writes.js";
-import { MAX_NAMED_SESSIONS, NAMED_WINDOW } from "../../src/shard/commands/named-sessions.js";
+import {
+  MAX_NAMED_ANSWERS,
+  MAX_NAMED_SESSIONS,
+  NAMED_WINDOW,
+} from "../../src/shard/commands/named-sessions.js";
 import { MAX_ANSWER_BYTES } from "../../src/shard/commands/session-verdict.js";
 import { namedId } from "../support/named-id.js";
 import { crashed, MachineFixture } from "../support/shard-machine.js";
@@ -100,7 +104,7 @@ test("the record is the same whether it is buffered or stored, and has its docum
   expect(recordsOf(12)).toEqual(buffered);
   expect(buffered).toMatchInlineSnapshot(`
     [
-      "00000c01b8dac5b400000000000000000000=010180e896d68d370201070000000405000202",
+      "00000c01b8dac5b400000000000000000000=010280e896d68d370201070000000405000202",
     ]
   `);
   expect(Buffer.from(fixture.log[1]?.data ?? []).toString("hex")).toMatchInlineSnapshot(
@@ -119,13 +123,15 @@ test.each([
   expect(await write(id(1, 1, NOW - 9 * MINUTE))).toMatchObject({ value: 2 });
 });
 
-test("a new session ends those of ten minutes ago", async () => {
+test("a new session ends those that were last used ten minutes ago", async () => {
   for (const client of [0, 1, 2]) await write(id(1, 1, NOW, client));
+  await write(id(2, 1, NOW, 1), NOW + 1);
   const almost = NOW + 10 * MINUTE - 1;
   await write(id(1, 1, almost), almost);
   expect(await write(id(1), almost)).toMatchObject({ value: 1 });
   await write(id(1, 1, almost + 1), almost + 1);
-  expect(recordsOf(12)).toHaveLength(2);
+  expect(recordsOf(12)).toHaveLength(3);
+  expect(await write(id(2, 1, NOW, 1), almost + 1)).toMatchObject({ value: 4 });
   await expect(write(id(1), almost + 1)).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
 });
 
@@ -149,14 +155,61 @@ test("20,000 clients fill a bounded table, and no forgotten session is opened ag
   await expect(write(oldest)).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
 });
 
-test("unacknowledged answers beyond 64 MiB end the oldest session", async () => {
-  await write(id(1, 1, NOW - 1));
-  await fixture.put("large", "x".repeat(60_000));
-  const read = (at: number) => ({ body: READ, atMs: NOW, writeId: id(1, 1, NOW + at, at) });
-  await fixture.runAll(Array.from({ length: 1_200 }, (_, at) => read(at)));
-  await expect(write(id(1, 1, NOW - 1))).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
-  expect(fixture.machine.ownRecords).toBeLessThan(2 * 1_120);
+test("a session in use outlasts those that were opened after it, also across a restart", async () => {
+  const others = Array.from({ length: MAX_NAMED_SESSIONS - 1 }, (_, at) => ({
+    body: INCREMENT,
+    atMs: NOW,
+    writeId: id(1, 1, NOW + 1, at),
+  }));
+  await write(id(1));
+  await fixture.runAll(others);
+  const answer = await write(id(2, 2));
+  await write(id(1, 1, NOW + 2));
+  await fixture.machine.sync();
+  fixture = await MachineFixture.open(fixture.fileSystem.crash());
+  await write(id(1, 1, NOW + 3));
+  expect(await write(id(2, 2))).toEqual(answer);
+  expect(recordsOf(12)).toHaveLength(MAX_NAMED_SESSIONS);
 });
+
+test("too many unacknowledged answers end the least recently used session", async () => {
+  await write(id(1, 1, NOW - 2));
+  await write(id(1, 1, NOW - 1));
+  const answer = await write(id(2, 2, NOW - 2));
+  const others = Array.from({ length: MAX_NAMED_ANSWERS - 1 }, (_, at) => ({
+    body: INCREMENT,
+    atMs: NOW,
+    writeId: id(1 + (at % NAMED_WINDOW), 1, NOW, Math.floor(at / NAMED_WINDOW)),
+  }));
+  while (others.length > 0) await fixture.runAll(others.splice(0, 10_000));
+  await expect(write(id(1, 1, NOW - 1))).rejects.toMatchObject({ code: "SESSION_EXPIRED" });
+  expect(await write(id(2, 2, NOW - 2))).toEqual(answer);
+});
+
+test.each(["runs on", "restarts"])(
+  "beyond 64 MiB, a shard that %s drops the oldest large results and keeps their sessions",
+  async (how) => {
+    const small = await write(id(1));
+    await fixture.put("large", "x".repeat(60_000));
+    const read = (at: number) => ({ body: READ, atMs: NOW, writeId: id(1, 1, NOW + at, at) });
+    const reads = Array.from({ length: 1_200 }, (_, at) => read(at + 1));
+    await write(id(2), NOW, READ);
+    await fixture.runAll(reads.slice(0, 1_000));
+    const recent = JSON.stringify(await write(id(3), NOW, READ), asText);
+    await fixture.machine.sync();
+    if (how === "restarts") fixture = await MachineFixture.open(fixture.fileSystem.crash());
+    await fixture.runAll(reads.slice(1_000));
+    const keptResults = fixture.machine.ownRecords - 1 - (reads.length + 1);
+    expect(keptResults).toBe(Math.floor((64 * 1024 * 1024) / 60_010));
+    await fixture.put("large", "changed");
+    const dropped = { code: "ALREADY_ANSWERED", outcome: "unknown" };
+    await expect(write(id(2), NOW, READ)).rejects.toMatchObject(dropped);
+    expect(JSON.stringify(await write(id(3), NOW, READ), asText)).toBe(recent);
+    expect(await write(id(1))).toEqual(small);
+    await fixture.machine.sync();
+    expect(fixture.machine.stats()?.keys).toBe(fixture.machine.ownRecords + 2);
+  },
+);
 
 test("the watch history after a crash has each write once, although some were repeated", async () => {
   const put = (value: string) =>

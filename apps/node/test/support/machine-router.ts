@@ -47,6 +47,7 @@ async function openReplica(shard: number, controls: Controls): Promise<ShardRepl
       if (controls.losing !== shard) return answer!;
       throw new KvError({ code, message: "the answer was lost", outcome: "unknown" });
     },
+    refusalOfSession: (sessionId) => fixture.machine.refusalOfSession(sessionId),
     scan(range, page) {
       controls.asked.push(`scan ${shard}`);
       return readPage(fixture.machine, range, page, () => Promise.resolve(), controls.nowMs);

@@ -6,47 +6,68 @@
 import { Buffer } from "node:buffer";
 import { ByteReader, ByteWriter } from "@titan/platform";
 import type { DeferredRecord } from "../state/buffered-store.js";
-import { namedSessionKey } from "../state/system-keys.js";
+import { largeAnswerKey, namedSessionKey } from "../state/system-keys.js";
+import type { Linked } from "./use-order.js";
 
 const VERSION = 1;
 /** A larger result gets a record of its own. */
 const MAX_INLINE_BYTES = 128;
 const NOTHING = new Uint8Array(0);
 
+/** A result that has a record of its own. */
+export class LargeResult implements Linked<LargeResult> {
+  older: LargeResult | undefined;
+  newer: LargeResult | undefined;
+
+  /** @param index of the command that stored it */
+  constructor(
+    readonly session: NamedSession,
+    readonly sequence: number,
+    readonly index: number,
+  ) {}
+
+  get key(): Uint8Array {
+    return largeAnswerKey(this.session.id, this.sequence);
+  }
+}
+
 export class Answer {
   /** Empty unless the result is in the session's record. */
   readonly result: Uint8Array;
+  /** Set if the result {@link isLarge}. */
+  large: LargeResult | undefined;
 
-  /** @param bytes the size of the result; 0 if it was too large to be kept */
+  /** @param bytes the size of the result; 0 if it is not kept */
   constructor(
     readonly sequence: number,
     readonly checksum: number,
     readonly bytes: number,
-    result: Uint8Array,
+    result: Uint8Array = NOTHING,
   ) {
-    if (bytes === 0 || bytes > MAX_INLINE_BYTES) this.result = NOTHING;
+    if (bytes === 0 || this.isLarge) this.result = NOTHING;
     // A Buffer may be a view, which would keep a whole pool of buffers in memory.
     else this.result = result instanceof Buffer ? new Uint8Array(result) : result;
   }
 
-  get hasOwnRecord(): boolean {
+  get isLarge(): boolean {
     return this.bytes > MAX_INLINE_BYTES;
   }
 }
 
-export class NamedSession implements DeferredRecord {
+export class NamedSession implements DeferredRecord, Linked<NamedSession> {
   readonly id: Uint8Array;
   /** In the order of their sequence numbers. */
   readonly answers: Answer[] = [];
   acknowledgedBelow = 0;
   isDeferred = false;
-  /** The session that the shard opened after this one. */
-  next: NamedSession | undefined;
+  older: NamedSession | undefined;
+  newer: NamedSession | undefined;
 
+  /** @param usedIndex of the command that opened the session, or stored its latest answer */
   constructor(
     id: Uint8Array,
-    readonly openedIndex: number,
-    readonly openedAtMs: number,
+    public usedIndex: number,
+    public usedAtMs: number,
   ) {
     this.id = new Uint8Array(id);
   }
@@ -82,14 +103,15 @@ export class NamedSession implements DeferredRecord {
   encode(): Uint8Array {
     const writer = new ByteWriter(32 + 16 * this.answers.length);
     writer.u8(VERSION);
-    writer.varint(this.openedIndex);
-    writer.varint(this.openedAtMs);
+    writer.varint(this.usedIndex);
+    writer.varint(this.usedAtMs);
     writer.varint(this.acknowledgedBelow);
-    for (const { sequence, checksum, bytes, result } of this.answers) {
+    for (const { sequence, checksum, bytes, result, large } of this.answers) {
       writer.varint(sequence - this.acknowledgedBelow);
       writer.u32(checksum);
       writer.varint(bytes);
-      writer.bytes(result);
+      if (large === undefined) writer.bytes(result);
+      else writer.varint(large.index);
     }
     return writer.finish();
   }
@@ -114,7 +136,9 @@ export function decodeSession(id: Uint8Array, record: Uint8Array): NamedSession 
     const checksum = reader.u32();
     const bytes = reader.varint();
     const result = bytes > MAX_INLINE_BYTES ? NOTHING : new Uint8Array(reader.bytes(bytes));
-    session.answers.push(new Answer(sequence, checksum, bytes, result));
+    const answer = new Answer(sequence, checksum, bytes, result);
+    if (answer.isLarge) answer.large = new LargeResult(session, sequence, reader.varint());
+    session.answers.push(answer);
   }
   return session;
 }
