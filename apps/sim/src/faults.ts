@@ -121,6 +121,20 @@ const PROCESS_FAULTS = {
     await Promise.all(cluster.nodes.map((node) => node.restart(how, down)));
   },
 
+  /** Only the nodes' stores then know the writes whose responses were lost. */
+  async "restart before a retry"(context: FaultContext) {
+    const { cluster, last } = context;
+    const clients = cluster.clients.map(({ process }) => process);
+    const restart = async (): Promise<void> => {
+      await last();
+      for (const { endpoints } of clients) for (const endpoint of endpoints) endpoint.peer?.reset();
+      await Promise.all(cluster.nodes.map((node) => node.restart("stop", async () => undefined)));
+    };
+    const from = cluster.nodes.map(({ machine }) => machine);
+    const to = clients.map(({ machine }) => machine);
+    await cut({ ...context, last: restart }, from, to, false);
+  },
+
   async "crash in a write"(context: FaultContext) {
     const { random, node, last, report } = context;
     const kinds = random.pick([/^(write|sync)/, /^\S*(create|rename|link|directory|truncate)/]);

@@ -103,8 +103,10 @@ function addClients(cluster: SimCluster, { workloads, mostSessions }: Scenario):
       ...(mostSessions !== undefined && { exactlyOnce: true }),
     };
     const client = new SimClient(cluster, name, options);
-    if (mostSessions !== undefined)
+    if (mostSessions !== undefined) {
       client.process.machine.wallOffsetMs = random.pick(CLOCK_ERRORS_MS);
+      client.resetChance = random.pick([0, 0.1, 0.3]);
+    }
     client.abortChance = random.pick([0, 0, 0.2]);
     if (spreadsCalls && name !== "c1") client.chooseAddress = () => anyAddress(client);
     cluster.world.note(name, "connects", options);

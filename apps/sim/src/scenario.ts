@@ -72,7 +72,12 @@ export interface Selection {
 }
 
 const INDEX_FAULTS: readonly FaultName[] = ["crash in an index flush", "damaged run"];
-const SPECIAL: readonly FaultName[] = ["frozen leader", "crash in an index save", ...INDEX_FAULTS];
+const SPECIAL: readonly FaultName[] = [
+  "frozen leader",
+  "restart before a retry",
+  "crash in an index save",
+  ...INDEX_FAULTS,
+];
 const USUAL = (Object.keys(FAULTS) as FaultName[]).filter((name) => !SPECIAL.includes(name));
 /**
  * These are chosen more often: most bugs need a membership change or a restart during another fault.
@@ -149,9 +154,13 @@ export function upgradeModeOf(seed: number): Mode | undefined {
 
 export function scenarioOf(seed: number, selection: Selection = {}): Scenario {
   const drawn = drawScenario(seed, selection);
-  const evicts = seed % EVICTIONS_EVERY === 4 && drawn.workloads.length > 0 && !drawn.collections;
+  const evicts = hasEvictions(seed) && drawn.workloads.length > 0 && !drawn.collections;
   const scenario = evicts ? { ...drawn, mostSessions: 1 + (seed % 3) } : drawn;
   return selection.upgrade ? { ...scenario, isUpgrade: true } : scenario;
+}
+
+function hasEvictions(seed: number): boolean {
+  return seed % EVICTIONS_EVERY === 4;
 }
 
 function drawScenario(seed: number, { faults, workloads, mode }: Selection): Scenario {
@@ -351,6 +360,12 @@ function raftScenario(seed: number, random: TestRandom): Draft {
   if (chosen.includes("registers") && seed % 2 === 1) {
     const atMs = (schedule.at(-1)?.atMs ?? 0) + 2_000;
     schedule.push({ number: schedule.length + 1, name: "frozen leader", atMs, forMs: 8_000, seed });
+  }
+  if (hasEvictions(seed)) {
+    if (!chosen.includes("ledger")) chosen.push("ledger");
+    const atMs = (schedule.at(-1)?.atMs ?? 0) + 3_000;
+    const name = "restart before a retry";
+    schedule.push({ number: schedule.length + 1, name, atMs, forMs: 200, seed });
   }
   const savesIndexes = seed % 8 === 6;
   for (const crash of savesIndexes ? [0, 1, 2] : []) {

@@ -25,6 +25,8 @@ export class SimClient {
   tasks = 0;
   /** The share of calls that it aborts midway. */
   abortChance = 0;
+  /** The share of calls during which its connections are reset, so that answers get lost. */
+  resetChance = 0;
   /** Chooses the node for a call, as a load balancer would. By default the SDK does. */
   chooseAddress: () => string | undefined = () => undefined;
   readonly #sdksByAddress = new Map<string, TitanClient>();
@@ -169,9 +171,12 @@ export class SimClient {
   /** @returns false if the client was woken early */
   #sleepUnlessWoken(delayMs: number): Promise<boolean> {
     return new Promise((resolve) => {
-      const listener = (): void => this.process.post(() => resolve(false));
+      const listener = (): void => {
+        cancel();
+        this.process.post(() => resolve(false));
+      };
       this.#woken.add(listener);
-      this.process.schedule(delayMs, () => {
+      const cancel = this.process.schedule(delayMs, () => {
         this.#woken.delete(listener);
         resolve(true);
       });
@@ -188,6 +193,7 @@ export class SimClient {
       if (this.process.runningSinceMs > beganMs) return;
       world.fail("deadlines", `${this.name}: ${what} is still in flight long after its deadline`);
     });
+    if (this.resetChance > 0 && this.random.chance(this.resetChance)) this.#resetSoon();
     try {
       const answer = await call(this.#sdkForCall(), options);
       world.note(this.name, `${what}: ok`, answer);
@@ -246,6 +252,17 @@ export class SimClient {
       this.connect({ ...this.options, endpoints: [address], discovery: false });
     this.#sdksByAddress.set(address, sdk);
     return sdk;
+  }
+
+  #resetSoon(): void {
+    const { world, scenario } = this.cluster;
+    world.after(this.random.between(0, 4 * scenario.latencyMs + 2), () => {
+      world.note(this.name, "loses its connections");
+      for (const endpoint of this.process.endpoints) {
+        endpoint.reset();
+        endpoint.peer?.reset();
+      }
+    });
   }
 
   #limits(): CallOptions {

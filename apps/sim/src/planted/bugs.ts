@@ -177,8 +177,8 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       file: "apps/node/src/shard/state/buffered-store.ts",
       before: "if (record.isDeferred) this.set(record.key, record.encode());",
       after: "",
-      needs: ["ledger", "stop", "all stop"],
-      appliesTo: ({ mostSessions }) => mostSessions !== undefined,
+      needs: ["ledger", "restart before a retry"],
+      appliesTo: ({ mostSessions }) => mostSessions === 3,
     },
     {
       name: "write-in-doubt-gets-a-new-session",
