@@ -8,7 +8,6 @@
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import {
-  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -20,6 +19,7 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join, posix } from "node:path";
 import { PUBLISHED, readManifest, withDependencies } from "./release/published.mjs";
+import { stage } from "./release/tarballs.mjs";
 import { ensureInstalled, execute, ROOT, turbo } from "./toolchain.mjs";
 
 const VENDOR = "vendor/titan";
@@ -125,12 +125,8 @@ async function build(names) {
  * @param {string} name
  * @param {string} directory
  */
-function stage(name, directory) {
-  const { scripts: _, devDependencies: __, ...manifest } = structuredClone(PUBLISHED.get(name));
-  for (const file of [...manifest.files, "README.md", "LICENSE"]) {
-    const source = join(ROOT, manifest.repository.directory, file);
-    cpSync(source, join(directory, file), { recursive: true });
-  }
+function stageForVendor(name, directory) {
+  const manifest = stage(name, directory);
   for (const needed of Object.keys(manifest.dependencies ?? {})) {
     if (!PUBLISHED.has(needed)) continue;
     delete manifest.dependencies[needed];
@@ -148,7 +144,7 @@ function stage(name, directory) {
 function vendor(name) {
   const cwd = mkdtempSync(join(tmpdir(), "titan-add-"));
   try {
-    stage(name, cwd);
+    stageForVendor(name, cwd);
     execute("npm", ["pack", "--loglevel=error"], { cwd });
     const tarball = readFileSync(
       join(

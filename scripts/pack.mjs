@@ -1,7 +1,7 @@
 /** Packs the built packages into tarballs/, with a package.json that installs them all. */
 import { rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { manifestFor, pack } from "./release/published.mjs";
+import { manifestFor, pack } from "./release/tarballs.mjs";
 import { ROOT } from "./toolchain.mjs";
 
 const destination = join(ROOT, "tarballs");

@@ -1,4 +1,4 @@
-/** Checks the built pages for what VitePress does not: anchors, navigation links and remote resources. */
+/** Checks the built pages for what VitePress does not: anchors, navigation, llms.txt and remote resources. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { BASE, DIST, filesIn } from "./pages.mjs";
@@ -27,6 +27,9 @@ export function linkProblems() {
       if (url.origin === ORIGIN && !exists(url)) problems.add(`${page}: dead link ${link}`);
       if (url.origin !== ORIGIN && tag !== "a") problems.add(`${page}: loads ${link}`);
     }
+  }
+  for (const [, link] of readFileSync(join(DIST, "llms.txt"), "utf8").matchAll(/\]\(([^)]*)\)/g)) {
+    if (!exists(new URL(link, ORIGIN))) problems.add(`llms.txt: dead link ${link}`);
   }
   return [...problems];
 }

@@ -1,6 +1,8 @@
 /** Collects the manual's pages, and translates the links that they have on GitHub. */
-import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, posix } from "node:path";
+import { findInDocs, readSource } from "../scripts/docs/contents.mjs";
+import { REPOSITORY_FILES, rewriteLinks } from "../scripts/docs/links.mjs";
 import { readProject } from "../scripts/project.mjs";
 import { ROOT } from "../scripts/toolchain.mjs";
 
@@ -25,7 +27,7 @@ export function filesIn(folder, extension) {
     .toSorted((a, b) => a.localeCompare(b));
 }
 
-function pageOf(source) {
+export function pageOf(source) {
   if (MOVED.has(source)) return MOVED.get(source);
   if (!source.startsWith("docs/")) return undefined;
   return source.slice("docs/".length).replace(/README\.md$/, "index.md");
@@ -35,29 +37,27 @@ export function readPage(page) {
   return readFileSync(join(PAGES, page), "utf8");
 }
 
-/** A link in the file `source` leads to a page if its target has one, and otherwise to GitHub. */
-function translate(link, source) {
-  if (/^([a-z]+:|#)/.test(link)) return link;
-  const [path, anchor = ""] = link.split(/(?=#)/);
-  const target = posix.join(path.startsWith("/") ? "." : posix.dirname(source), path);
-  if (!existsSync(join(ROOT, decodeURI(target)))) throw new Error(`${source}: dead link ${link}`);
-  const page = /\.(md|png|svg|jpe?g|webp)$/.test(target) ? pageOf(target) : undefined;
-  return page === undefined ? `${PROJECT.url}/blob/main/${target}${anchor}` : `/${page}${anchor}`;
+/**
+ * Writes the pages. A link leads to a page if its target has one, and otherwise to GitHub.
+ * @param {string} folder
+ * @param {string} root what links have before the path of a page
+ */
+export function writePages(folder, root) {
+  const translate = ({ label, target, anchor }) => {
+    const page = /\.(md|png|svg|jpe?g|webp)$/.test(target) ? pageOf(target) : undefined;
+    return `${label}(${page === undefined ? REPOSITORY_FILES + target : root + page}${anchor})`;
+  };
+  cpSync(join(ROOT, "docs"), folder, { recursive: true, filter: (file) => !file.endsWith(".md") });
+  for (const source of [...MOVED.keys(), ...findInDocs("**/*.md")]) {
+    writeFileSync(
+      join(folder, pageOf(source)),
+      rewriteLinks(readSource(source), source, translate),
+    );
+  }
 }
 
-/** Code, which is kept, or the text before a link's target and that target. */
-const CODE_OR_LINK = /^ *```[^]*?^ *```|`[^`]*`|(\]\(|^\[[^\]^]+\]: +)([^)\s]+)/gm;
-
 export function collectPages() {
-  const docs = join(ROOT, "docs");
   rmSync(PAGES, { recursive: true, force: true });
-  cpSync(docs, PAGES, { recursive: true, filter: (file) => !file.endsWith(".md") });
-  for (const source of [...MOVED.keys(), ...filesIn(docs, ".md").map((file) => `docs/${file}`)]) {
-    const text = readFileSync(join(ROOT, source), "utf8").replaceAll(
-      CODE_OR_LINK,
-      (code, before, link) => (link === undefined ? code : before + translate(link, source)),
-    );
-    writeFileSync(join(PAGES, pageOf(source)), text);
-  }
+  writePages(PAGES, "/");
   cpSync(join(import.meta.dirname, "public"), join(PAGES, "public"), { recursive: true });
 }

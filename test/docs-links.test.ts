@@ -1,38 +1,11 @@
 /** Every relative link in the tracked Markdown files leads to a tracked file, and to a heading in it. */
 import { readFileSync } from "node:fs";
-import { join, posix } from "node:path";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { listFiles } from "../scripts/files.mjs";
-import { readProject } from "../scripts/project.mjs";
-import { anchorsIn, withoutCodeBlocks } from "./support/markdown-anchors.js";
+import { brokenLinks } from "./support/markdown-links.js";
 
 const ROOT = join(import.meta.dirname, "..");
-/** Published READMEs link by this address, because npm shows them outside the repository. */
-const OWN_ADDRESS = new RegExp(`^${readProject().url}/(?:blob|tree)/main(?=/)`);
-
-/** The targets of inline links and of link definitions. */
-function linksIn(markdown: string): string[] {
-  const prose = withoutCodeBlocks(markdown).replaceAll(/`[^`\n]*`/g, "");
-  const links = prose.matchAll(/\]\(([^)\s]+)[^)]*\)|^\[[^\]^]+\]: +(\S+)/gm);
-  return Array.from(links, ([, inline, defined]) => inline ?? defined ?? "");
-}
-
-function brokenLinks(files: readonly string[], read: (file: string) => string): string[] {
-  const isBroken = (page: string, link: string): boolean => {
-    const [path = "", anchor] = decodeURI(link.replace(OWN_ADDRESS, "")).split("#");
-    if (/^[a-z]+:/.test(path)) return false;
-    const target = path === "" ? page : posix.resolve("/", posix.dirname(page), path).slice(1);
-    if (!files.includes(target)) return !files.some((file) => file.startsWith(`${target}/`));
-    return anchor !== undefined && target.endsWith(".md") && !anchorsIn(read(target)).has(anchor);
-  };
-  return files
-    .filter((file) => file.endsWith(".md"))
-    .flatMap((page) =>
-      linksIn(read(page))
-        .filter((link) => isBroken(page, link))
-        .map((link) => `${page}: ${link}`),
-    );
-}
 
 test("every relative link and anchor in the Markdown files resolves", () => {
   const files = listFiles(ROOT);

@@ -29,6 +29,7 @@ jobs:
       - run: npm run site
         env:
           SITE_BASE: ${{ steps.pages.outputs.base_path }}
+          SITE_ORIGIN: ${{ steps.pages.outputs.origin }}
       - uses: actions/upload-pages-artifact@v5
         with:
           path: site/dist

@@ -1,4 +1,4 @@
-import { cpSync, rmSync } from "node:fs";
+import { cpSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { defineConfig, type Options } from "tsup";
 import { defineModuleUrl, programBundle } from "../../scripts/build/program-bundle.js";
@@ -20,6 +20,16 @@ const sdkFiles: NonNullable<Options["esbuildPlugins"]>[number] = {
   },
 };
 
+/** The bundled libraries are not installed with the command, so their messages cite its own pages. */
+const ownPages: NonNullable<Options["esbuildPlugins"]>[number] = {
+  name: "own-pages",
+  setup(build) {
+    build.onLoad({ filter: /[\\/]packages[\\/]\w+[\\/]dist[\\/].*\.c?js$/ }, ({ path }) => ({
+      contents: readFileSync(path, "utf8").replaceAll(/@titan\/\w+\/docs\//g, "@titan/cli/docs/"),
+    }));
+  },
+};
+
 const program = programBundle(
   "src/process.ts",
   Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies }),
@@ -34,6 +44,6 @@ export default defineConfig(({ clean }) => {
       format: ["cjs"],
       esbuildOptions: defineModuleUrl,
     },
-    { ...program, esbuildPlugins: [...program.esbuildPlugins, sdkFiles] },
+    { ...program, esbuildPlugins: [...program.esbuildPlugins, sdkFiles, ownPages] },
   ];
 });

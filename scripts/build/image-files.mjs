@@ -13,6 +13,7 @@ import {
   realpathSync,
 } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
+import { writePackageDocs } from "../docs/package-docs.mjs";
 import { ROOT } from "../toolchain.mjs";
 
 const SERVER = join(ROOT, "apps/node");
@@ -93,6 +94,8 @@ for (const [destination, source] of packages) {
     recursive: true,
     filter: (path) => isNeeded(relative(source, path)) && !isUnusedEntry(relative(source, path)),
   });
+  // Messages cite these pages.
+  if (name.startsWith("@titan/")) writePackageDocs(name, destination);
 }
 for (const file of [
   "deploy/docker/entrypoint.sh",

@@ -7,13 +7,9 @@
  */
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
-import {
-  manifestFor,
-  PUBLISHED,
-  pack,
-  readManifest,
-  withDependencies,
-} from "../release/published.mjs";
+import { writePackageDocs } from "../docs/package-docs.mjs";
+import { PUBLISHED, readManifest, withDependencies } from "../release/published.mjs";
+import { manifestFor, pack } from "../release/tarballs.mjs";
 import { execute, pnpm, ROOT, turbo } from "../toolchain.mjs";
 
 /**
@@ -92,8 +88,12 @@ async function prepare(event) {
   }
   exitOnFailure(await turbo("build", ...names.map((name) => `--filter=${name}`)));
   if (isRoot || manifest.dependencies !== undefined) installIntoDist(names);
-  if (isRoot) forwardAll(manifest);
-  else rmSync(join("dist", "node_modules", manifest.name), { recursive: true, force: true });
+  if (isRoot) {
+    forwardAll(manifest);
+  } else {
+    rmSync(join("dist", "node_modules", manifest.name), { recursive: true, force: true });
+    writePackageDocs(manifest.name, ".");
+  }
   for (const field of ["dependencies", "devDependencies", "scripts"]) delete manifest[field];
   write("package.json", JSON.stringify(manifest, undefined, 2));
 }

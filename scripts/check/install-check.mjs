@@ -7,7 +7,7 @@
  *
  *   node scripts/check/install-check.mjs [readme] [npm-tarballs] [pnpm-tarballs] [yarn-pnp] [npm-git] [pnpm-git] [mixed] [registry] [jest]
  */
-import { deepStrictEqual, doesNotMatch, ok, strictEqual } from "node:assert";
+import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import {
@@ -27,7 +27,8 @@ import { pathToFileURL } from "node:url";
 import { stripVTControlCharacters } from "node:util";
 import { buildRelease, canBuildRelease, pnpmOf } from "../../test/released/build-release.mjs";
 import { readReleases } from "../project.mjs";
-import { manifestFor, PUBLISHED, pack, withDependencies } from "../release/published.mjs";
+import { PUBLISHED, withDependencies } from "../release/published.mjs";
+import { manifestFor, pack } from "../release/tarballs.mjs";
 import { execute, pnpmScript, ROOT, TSC } from "../toolchain.mjs";
 import { tryReleases } from "./trial-release.mjs";
 
@@ -342,6 +343,8 @@ async function installFromRegistry(project, clone, registry) {
         readFileSync(join(source, file), "utf8"),
       );
     }
+    const index = readFileSync(join(installed, "docs/README.md"), "utf8");
+    match(index, /\[whole manual\]\(https:/);
   }
   await runReadmePrograms(project, clone);
   await use(project, { libraries: LIBRARIES, cli: "titan" });

@@ -10,9 +10,9 @@ import { gunzipSync } from "node:zlib";
 import { checkPackage, createPackageFromTarballData } from "@arethetypeswrong/core";
 import { publint } from "publint";
 import { formatMessage } from "publint/utils";
-import { pack } from "../release/published.mjs";
+import { pack } from "../release/tarballs.mjs";
 
-/** The unpacked size of each package at the last release, in bytes, including tar's headers. */
+/** The unpacked size of each package at the last release, with tar's headers and without guides. */
 const RELEASED_BYTES = {
   "@titan/bitcask": 3_094_528,
   "@titan/cli": 2_868_224,
@@ -56,6 +56,13 @@ function findPrivateImports(contents) {
     .map((file) => `${file} imports a private package`);
 }
 
+/** The size of the guides in a tarball, where each file has a header and fills blocks of 512 bytes. */
+function guideBytes(contents) {
+  const pages = contents.listFiles().filter((file) => /\/docs\/.*\.md$/.test(file));
+  const blocksOf = (page) => 1 + Math.ceil(Buffer.byteLength(contents.readFile(page)) / 512);
+  return 512 * pages.reduce((sum, page) => sum + blocksOf(page), 0);
+}
+
 const scratch = mkdtempSync(join(tmpdir(), "titan-pack-"));
 try {
   for (const file of pack(scratch)) {
@@ -64,12 +71,14 @@ try {
     const name = contents.packageName;
     const manifest = JSON.parse(contents.readFile(`/node_modules/${name}/package.json`));
     const problems = [...(await lint(tarball)), ...findPrivateImports(contents)];
-    const bytes = gunzipSync(tarball).length;
+    const guides = guideBytes(contents);
+    const bytes = gunzipSync(tarball).length - guides;
     const budget = Math.floor(MAX_GROWTH * (RELEASED_BYTES[name] ?? 0));
     if (bytes > budget) problems.push(`its budget is ${budget} bytes`);
     // A package that has only commands has no types to check.
     if (manifest.exports !== undefined) problems.push(...(await checkTypes(contents)));
-    console.log(`${name}, ${bytes} bytes: ${problems.length === 0 ? "good" : "not good"}`);
+    const verdict = problems.length === 0 ? "good" : "not good";
+    console.log(`${name}, ${bytes} bytes and ${guides} of guides: ${verdict}`);
     for (const problem of problems) console.error(`  ${problem}`);
     if (problems.length > 0) process.exitCode = 1;
   }

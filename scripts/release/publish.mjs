@@ -16,9 +16,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { ROOT } from "../toolchain.mjs";
 import { ask, findRegistry, publishTarball } from "./npm.mjs";
-import { PUBLISHED, pack, withDependencies } from "./published.mjs";
+import { PUBLISHED, withDependencies } from "./published.mjs";
 import { isWorkflow, releaseProblems } from "./release-checks.mjs";
 import { checkRights, isNpm } from "./rights.mjs";
+import { pack } from "./tarballs.mjs";
 
 const [SCOPE] = [...PUBLISHED.keys()][0].split("/");
 const POLL_MS = 15_000;

@@ -1,8 +1,7 @@
-/** The packages that are published, and their tarballs. */
-import { execFileSync } from "node:child_process";
+/** The packages that are published. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { basename, join } from "node:path";
-import { pnpmScript, ROOT } from "../toolchain.mjs";
+import { join } from "node:path";
+import { ROOT } from "../toolchain.mjs";
 
 export function readManifest(folder) {
   // Trimming removes the byte order mark that some Windows editors write.
@@ -32,34 +31,4 @@ export const PUBLISHED = new Map(
 export function withDependencies(name) {
   const needed = Object.keys(PUBLISHED.get(name).dependencies ?? {});
   return [...needed.filter((one) => PUBLISHED.has(one)).flatMap(withDependencies), name];
-}
-
-/** Packs built packages as they would be published. Returns the paths of the tarballs. */
-export function pack(destination, names = [...PUBLISHED.keys()]) {
-  for (const name of names) {
-    const { repository, types = "dist" } = PUBLISHED.get(name);
-    // `npm start` builds no declarations.
-    if (!existsSync(join(ROOT, repository.directory, types)))
-      throw new Error(`${name} is not fully built: run \`npm run build\``);
-  }
-  const filters = names.map((name) => `--filter=${name}`);
-  const flags = ["--config.ignore-scripts=true", "--pack-destination", destination, "--json"];
-  const printed = execFileSync(process.execPath, [pnpmScript(), ...filters, "pack", ...flags], {
-    cwd: ROOT,
-    encoding: "utf8",
-    maxBuffer: 64 * 1024 * 1024,
-  });
-  return [JSON.parse(printed)].flat().map(({ filename }) => filename);
-}
-
-/**
- * The text of a package.json that installs these tarballs. Without its overrides, npm would also ask
- * the registry for the packages that they depend on.
- */
-export function manifestFor(tarballs) {
-  const dependencies = Object.fromEntries(
-    tarballs.map((file) => [`@titan/${basename(file).split("-")[1]}`, `file:${file}`]),
-  );
-  const overrides = Object.fromEntries(Object.keys(dependencies).map((name) => [name, `$${name}`]));
-  return `${JSON.stringify({ private: true, dependencies, overrides }, undefined, 2)}\n`;
 }

@@ -88,10 +88,10 @@ async function expectScraped(): Promise<void> {
   expect(await api("rules")).toContain('"name":"Titan');
 }
 
-test("the container image adds at most 40 MB to its base image", () => {
+test("the container image adds at most 42.5 MB to its base image, of which 2.5 MB are guides", () => {
   process.stdout.write(`The image adds ${(titan.addedBytes / 1e6).toFixed(1)} MB.\n`);
   expect(titan.addedBytes).toBeGreaterThan(1e6);
-  expect(titan.addedBytes).toBeLessThanOrEqual(40e6);
+  expect(titan.addedBytes).toBeLessThanOrEqual(42.5e6);
 });
 
 test.each(["compose", "compose.single", "compose.dev", "compose.prod"])(

@@ -18,7 +18,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { manifestFor, pack } from "../../scripts/release/published.mjs";
+import { manifestFor, pack } from "../../scripts/release/tarballs.mjs";
 import { ROOT } from "../../scripts/toolchain.mjs";
 
 const TIMEOUT_MS = 600_000;

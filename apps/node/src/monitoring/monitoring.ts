@@ -84,7 +84,7 @@ async function loadSpans({ clock, logger }: MonitoringDeps): Promise<Spans> {
     logger.warn(
       {},
       "--tracing records nothing until an OpenTelemetry SDK is registered: " +
-        "load one with NODE_OPTIONS=--import, as docs/operate/monitoring.md shows, " +
+        "load one with NODE_OPTIONS=--import, as @titan/node/docs/operate/monitoring.md shows, " +
         "and check that OTEL_SDK_DISABLED or OTEL_TRACES_EXPORTER does not turn it off",
     );
   }

@@ -37,7 +37,7 @@ export async function discardDepartedData(
     throw new NodeError(
       "NODE_CLUSTER_REFUSED",
       `this node has left its cluster, but ${directory.path} may hold writes that the cluster has lost. To set ` +
-        "them aside and join again, delete the file forked in that directory (docs/operate/runbooks.md#forked-history)",
+        "them aside and join again, delete the file forked in that directory (@titan/node/docs/operate/runbooks.md#forked-history)",
     );
   }
   const lock = await lockDataDirectory({ directory, ports });
@@ -51,7 +51,7 @@ export async function discardDepartedData(
       logger.warn(
         { path: kept },
         "this node had left the cluster: moving its old data aside to join again. Delete that directory, " +
-          "unless other nodes were rolled back (docs/operate/runbooks.md#forked-history)",
+          "unless other nodes were rolled back (@titan/node/docs/operate/runbooks.md#forked-history)",
       );
     }
     for (const path of directory.memberPaths) {

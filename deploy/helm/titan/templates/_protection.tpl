@@ -17,7 +17,7 @@ touches a pod. Takes the patched StatefulSet, since `settings`, `env` and `patch
     {{- $gaps = append $gaps "there is no root token (set access.existingSecret)" }}
   {{- end }}
   {{- if and $gaps (not (has $given.TITAN_INSECURE (list "true" "1"))) }}
-    {{- fail (printf "anybody who reaches the nodes could read and delete all data: %s. Protect them as in docs/operate/kubernetes.md, or state that the network is trusted with insecure: true" (join ", and " $gaps)) }}
+    {{- fail (printf "anybody who reaches the nodes could read and delete all data: %s. Protect them as in docs/operate/kubernetes.md of https://github.com/titan-kv/titan, or state that the network is trusted with insecure: true" (join ", and " $gaps)) }}
   {{- end }}
 {{- end }}
 

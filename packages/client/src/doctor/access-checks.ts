@@ -15,14 +15,16 @@ export function checkAccess(nodes: readonly NodeStatus[]): readonly Finding[] {
     const meaning =
       `Access control is not on, and ${listed(open)} can be reached beyond loopback: anyone ` +
       "there can read and delete all data.";
-    const advice = "Run titan access enable; see docs/operate/access-control.md.";
+    const advice = "Run titan access enable; see @titan/client/docs/operate/access-control.md.";
     found.push(warning("access", meaning, advice));
   }
   if (plaintext.length > 0) {
     const meaning =
       `TLS is not required by ${listed(plaintext)}: tokens can be intercepted, and anyone who ` +
       "reaches the Raft port can act as a node.";
-    found.push(warning("access", meaning, "Move the cluster to TLS; see docs/operate/tls.md."));
+    found.push(
+      warning("access", meaning, "Move the cluster to TLS; see @titan/client/docs/operate/tls.md."),
+    );
   }
   const isOn = nodes.length > 0 && nodes.every(({ access }) => access?.mode === "on");
   return found.length === 0 && isOn ? [ok("access", "Access control is on.")] : found;

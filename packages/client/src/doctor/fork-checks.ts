@@ -29,7 +29,7 @@ export function checkForks(cluster: ClusterStatus): readonly Observation[] {
     const advice =
       `Keep its data directory. Save its data with \`titan backup forked-${nodeId} --stale --endpoint ${grpcAddr}\`, ` +
       `and see what the cluster lacks with \`titan restore forked-${nodeId} --keyspace default --only-missing --dry-run\`. ` +
-      "Then replace the node: docs/operate/runbooks.md#forked-history.";
+      "Then replace the node: @titan/client/docs/operate/runbooks.md#forked-history.";
     return problem("divergence", meaning, advice, rootOf(nodeCause(nodeId)));
   });
 }

@@ -59,6 +59,6 @@ export function howToRegainMajority(away: readonly string[], cluster: ClusterSta
     : "restore your latest backup";
   const detail =
     " with the existing data, or repair the network. Do not empty any directory. " +
-    `If that data is permanently lost, ${rescue} into a new cluster; see "Lost majority" in docs/operate/runbooks.md.`;
+    `If that data is permanently lost, ${rescue} into a new cluster; see "Lost majority" in @titan/client/docs/operate/runbooks.md.`;
   return howToBringBack(away, cluster, detail);
 }

@@ -7,5 +7,7 @@ import { isRecord, unknownOption } from "@titan/platform";
 export function refuseTtl(options: unknown, known: object, call: string): void {
   if (!isRecord(options) || options["ttlMs"] === undefined) return;
   const { message } = unknownOption("ttlMs", known, call);
-  throw new TypeError(`${message}; see the recipe "Records that expire" in docs/recipes.md`);
+  throw new TypeError(
+    `${message}; see the recipe "Records that expire" in @titan/collections/docs/recipes.md`,
+  );
 }

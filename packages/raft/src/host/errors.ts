@@ -141,7 +141,7 @@ function isTyped(error: unknown): boolean {
 
 const REPLACE =
   "remove this node from the group and add a new one, with a node id never used before" +
-  " (docs/raft/operations.md)";
+  " (@titan/raft/docs/raft/operations.md)";
 
 /** Causes of a group's failure whose code callers get instead of `RAFT_HOST_GROUP_FAILED`. */
 const KEPT_CODES: ReadonlySet<RaftHostErrorCode> = new Set([

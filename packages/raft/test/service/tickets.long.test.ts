@@ -18,7 +18,7 @@ const MAX_SALES = 50_000;
 function install(directory: string): void {
   const script = `
     import { writeFileSync } from "node:fs";
-    import { manifestFor, pack } from "./scripts/release/published.mjs";
+    import { manifestFor, pack } from "./scripts/release/tarballs.mjs";
     const [, directory] = process.argv;
     const files = pack(directory, ["@titan/raft"]);
     writeFileSync(directory + "/package.json", manifestFor(files));`;

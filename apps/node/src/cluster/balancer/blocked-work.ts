@@ -53,7 +53,8 @@ function lostMajority(facts: ClusterFacts): BlockedWork | undefined {
   if (nodes.length === 0) return undefined;
   const shards = counted(shardsWithoutMajority(facts).length, "shard");
   const cause = `${shards} cannot be rebuilt without a majority, which needs ${nodesNamed(nodes)}`;
-  const rest = ' with the existing data, or see "Lost majority" in the runbooks';
+  const rest =
+    ' with the existing data, or see "Lost majority" in @titan/node/docs/operate/runbooks.md';
   return { kinds: ["lost-majority"], cause, ...restart(facts, nodes, rest) };
 }
 

@@ -13,7 +13,7 @@ import type { NodeDirectory } from "../join/node-identity.js";
 
 const NOTE =
   "This directory may hold acknowledged writes that its cluster has lost. " +
-  "See docs/operate/runbooks.md#forked-history.\n";
+  "See @titan/node/docs/operate/runbooks.md#forked-history.\n";
 
 export class Forks {
   readonly #directory: NodeDirectory;

@@ -101,7 +101,7 @@ function hostObserver(
     onGroupFailed: (group, error) => {
       logger.error(
         { ...nameOf(group), error },
-        "a replica has stopped on this node, and the others continue without it; see docs/raft/operations.md",
+        "a replica has stopped on this node, and the others continue without it; see @titan/raft/docs/raft/operations.md",
       );
       handlers.onGroupFailed(group, error);
     },

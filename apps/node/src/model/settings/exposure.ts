@@ -43,7 +43,7 @@ export function exposureProblem(
       "so anybody who reaches it could read and delete all data.",
     ...gaps.map(({ name, remedy }) => `For ${name}, ${remedy}.`),
     "Or, if you trust every machine of the network, pass --insecure or set TITAN_INSECURE=true.",
-    "See docs/operate/cluster.md",
+    "See @titan/node/docs/operate/cluster.md",
   ].join(" ");
 }
 

@@ -201,7 +201,7 @@ export async function refuseOtherDatabase(
   const message =
     `${directory} holds ${isLevel ? "a LevelDB or RocksDB" : "an LMDB"} database, which Titan ` +
     "cannot read. Choose another directory, and to copy the data into it, see " +
-    "https://github.com/titan-kv/titan/blob/main/docs/guide/coming-from.md#copy-the-data";
+    "@titan/bitcask/docs/guide/coming-from.md#copy-the-data";
   throw new BitcaskError({ code: "BITCASK_INCOMPATIBLE", message, file: directory });
 }
 

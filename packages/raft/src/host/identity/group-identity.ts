@@ -343,7 +343,7 @@ export class GroupIdentity {
       `${finding}. To keep the other ` +
       "history, replace this node by one with an empty directory and a new node ID; to keep this " +
       "one, stop the other's members or remove this node from their group, and restart it " +
-      "(docs/raft/operations.md)";
+      "(@titan/raft/docs/raft/operations.md)";
     this.#group.fail(new RaftHostError({ code: "RAFT_HOST_OTHER_HISTORY", message }));
   }
 }
