@@ -175,11 +175,10 @@ test.each([
   // Record 1 gives up its address before another takes it.
   const file = join(scratch(), "users.ndjson");
   writeFileSync(file, lines({ id: 1 }, ...many, { id: 4, email: ADA.email }, last));
+  const words = ["records", "import", "users", file, "--replace"];
   for (const flags of [["--dry-run"], []]) {
     expect(await users.count()).toBe(3);
-    const { code, stderr } = await titan(["records", "import", "users", file, ...flags], {
-      client,
-    });
+    const { code, stderr } = await titan([...words, ...flags], { client });
     expect(code, stderr).toBe(refusal ? 2 : 0);
     if (refusal) expect(stderr).toMatch(new RegExp(`line 603: .*${refusal}`));
   }

@@ -118,3 +118,45 @@ test("JSON is stored as it is written, with a warning where it differs from the 
   expect(records).toEqual([{ id: 7, price: "5", nmae: "Zoë" }]);
   expect(stderr).toMatch(/"price" has another type.*"nmae" is new/s);
 });
+
+const ADA = { id: "a", name: "Ada", address: { city: "London", zip: "N1" } };
+
+async function loadOver(stdin: string, ...flags: string[]) {
+  const client = testClient();
+  const users = await openCollection(client.other, "users", { key: "id" });
+  await users.put(ADA);
+  const { code, stderr } = await titan(["records", "import", "users", ...flags], { client, stdin });
+  return { code, stderr, records: (await users.list()).items };
+}
+
+test.each([
+  ["id,name\nb,Bob\na,Eva\n", "address"],
+  ["id,name,address.city\na,Eva,Rome\n", "address.zip"],
+  ['{"id":"a","address":{}}', "name"],
+])("%j would remove the stored field %s, which needs --replace", async (input, field) => {
+  const stderr = expect.stringContaining(`"a" of 'users' would lose its field "${field}"`);
+  for (const flags of [[], ["--dry-run"], ["--accept-loss"]])
+    expect(await loadOver(input, ...flags)).toEqual({ code: 2, stderr, records: [ADA] });
+  const { code, records } = await loadOver(input, "--replace");
+  expect([code, records[0]]).toEqual([0, expect.objectContaining({ id: "a" })]);
+  expect(records[0]).not.toHaveProperty(field);
+});
+
+test("an empty cell is a stated value, and a new record needs no further columns", async () => {
+  expect((await loadOver("id,name,address\na,Eva,\n")).records).toEqual([{ id: "a", name: "Eva" }]);
+  expect((await loadOver("id,name\nb,Bob\n")).records).toEqual([ADA, { id: "b", name: "Bob" }]);
+});
+
+test("a row without a key, such as one with totals, is refused where keys are strings too", async () => {
+  for (const key of ["", " "])
+    expect(await loadOver(`id,name\nb,Bob\n${key},Total\n`)).toMatchObject({
+      code: 2,
+      records: [ADA],
+    });
+});
+
+test("text is stored unchanged, even if it could be a date or the label of a total", async () => {
+  expect((await load("id,since\nTotal,01/02/2027\n", "", [])).records).toEqual([
+    { id: "Total", since: "01/02/2027" },
+  ]);
+});

@@ -102,6 +102,11 @@ export class CellReader {
     this.#reader = reader;
   }
 
+  /** The field of each column, once a row has been read. */
+  get paths(): string[][] | undefined {
+    return this.#columns?.map(({ outer, name }) => [...outer, name]);
+  }
+
   /** @throws InputError */
   toRecord(row: Row, at: Position): Fields {
     this.#columns ??= this.#columnsOf(Object.keys(row));

@@ -76,6 +76,10 @@ export interface StoredCollection extends StoredReader {
   readonly writeRefusal: string | undefined;
   /** What to tell a person before a record is stored. */
   readonly writeNotice: string;
+  getMany(
+    keys: readonly (string | number)[],
+    options?: CallOptions,
+  ): Promise<(StoredRecord | undefined)[]>;
   /** Runs `read` once, in a read-only transaction. */
   atOneInstant<R>(read: (reader: StoredReader) => Promise<R>, options?: CallOptions): Promise<R>;
   /**

@@ -78,6 +78,7 @@ export async function openStoredCollection(
     writeRefusal,
     writeNotice: writeNoticeOf(name, stored),
     ...readsOf(records),
+    getMany: (keys, call) => (records as Plain).getMany(keys, call),
     atOneInstant: (read, call) =>
       store.transaction((tx) => read(readsOf(records.in(tx))), {
         ...call,

@@ -21,6 +21,7 @@ import { countOf, formatCount } from "../../output/format.js";
 import { ProgressMeter } from "../../output/progress.js";
 import type { Ending } from "../../parse/command.js";
 import { ImportLimits } from "../import-limits.js";
+import { refuseLostFields } from "./lost-fields.js";
 import type { RecordContext } from "./open.js";
 
 /** `putMany` stores this many records atomically. */
@@ -170,13 +171,27 @@ class Pass {
       meter.entries += 1;
       bytes += value.length;
       if (batch.records.length < BATCH_RECORDS && bytes < BATCH_BYTES) continue;
-      yield batch;
+      yield await this.#withoutLoss(batch);
       [batch, bytes] = [{ records: [], positions: [] }, 0];
       call.signal.throwIfAborted();
       const progress = meter.update();
       if (progress !== undefined) await print.status(label + progress);
     }
-    if (batch.records.length > 0) yield batch;
+    if (batch.records.length > 0) yield await this.#withoutLoss(batch);
+  }
+
+  /** @throws InputError if the batch would remove a stored field, unless the user has allowed that */
+  async #withoutLoss(batch: Batch): Promise<Batch> {
+    const { collection, flags } = this.#context;
+    if (this.#isChecked || flags.replace || this.#input.fields.recordCount === 0) return batch;
+    const { paths } = this.#cells;
+    const replacements = batch.records.map((record, position) => ({
+      key: collection.check(record),
+      given: paths ?? Object.keys(record).map((name) => [name]),
+      at: batch.positions[position] as Position,
+    }));
+    await refuseLostFields(this.#context, replacements);
+    return batch;
   }
 
   #toRecord(json: string, at: Position): StoredRecord {
@@ -191,6 +206,12 @@ class Pass {
     // With `acceptLoss`, repeated keys are still to be counted for the warning.
     if (this.#isChecked && !flags.acceptLoss) return record;
     const primaryKey = this.#keyOf(record, at);
+    // An empty cell can become "" in other fields, but it names no record.
+    if (reader.isTable && String(primaryKey).trim() === "")
+      throw new InputError(
+        `the cell of the primary key "${collection.definition.key}" is empty`,
+        at,
+      );
     if (!this.#input.fields.fits(collection.definition.key, primaryKey)) {
       const loss = `the primary key is a ${typeof primaryKey}, unlike all existing ones, and "7" is another key than 7`;
       reader.lose(loss, at);

@@ -24,6 +24,7 @@ export interface RecordFlags extends StoreFlags, ImportOptions, CellOptions {
   readonly output?: string;
   readonly snapshot: boolean;
   readonly dryRun?: true;
+  readonly replace?: true;
 }
 
 export interface RecordContext extends CommandContext {

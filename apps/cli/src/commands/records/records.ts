@@ -58,7 +58,7 @@ const ACTIONS: Readonly<Record<string, Syntax>> = {
   import: {
     usage: "[file]",
     count: [0, 1],
-    options: [...FILE, "types", "decimal", "dryRun"],
+    options: [...FILE, "types", "decimal", "dryRun", "replace"],
     writes: true,
     run: importRecords,
   },
@@ -127,6 +127,7 @@ export function registerRecords(program: CliCommand): void {
 function withImportOptions(command: CliCommand): CliCommand {
   return command
     .option("--dry-run", "import: check the file without storing anything")
+    .option("--replace", "import: remove the fields of stored records that the file lacks")
     .choiceOption("--format <name>", "import: the format (default: detected)", FORMATS)
     .option("--encoding <name>", "import: the character encoding, such as windows-1252")
     .option("--columns <names>", "CSV: the columns of a file without a header", (text) =>

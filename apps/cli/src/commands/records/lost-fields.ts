@@ -1,0 +1,60 @@
+/** An import replaces whole records, so it would remove each stored field that its file lacks. */
+
+import type { StoredRecord } from "@titan/collections";
+import { excerpt, InputError, type Position } from "@titan/kv-common/import";
+import { isRecord } from "@titan/platform";
+import { describeRecord, type RecordContext } from "./open.js";
+
+/** The names of the objects around a field, and its own. */
+type Path = readonly string[];
+
+export interface Replacement {
+  readonly key: string | number;
+  /** The fields that the file has for the record, even if their cells are empty. */
+  readonly given: readonly Path[];
+  readonly at: Position;
+}
+
+/** @throws InputError for the first of the replacements that would remove a field */
+export async function refuseLostFields(
+  context: RecordContext,
+  replacements: readonly Replacement[],
+): Promise<void> {
+  const stored = await readRecords(
+    context,
+    replacements.map(({ key }) => key),
+  );
+  for (const [position, { key, given, at }] of replacements.entries()) {
+    const [lost] = lostFields(stored[position] ?? {}, given);
+    if (lost === undefined) continue;
+    throw new InputError(
+      `the ${describeRecord(context.collection, key)} would lose its field ${excerpt(lost)}, which the file lacks; ` +
+        "add it to the file, change single fields with 'records patch', or pass --replace to remove such fields",
+      at,
+    );
+  }
+}
+
+/** A damaged record counts as missing, since the import may be meant to replace it. */
+async function readRecords(
+  context: RecordContext,
+  keys: readonly (string | number)[],
+): Promise<(StoredRecord | undefined)[]> {
+  try {
+    return await context.collection.getMany(keys, context.call);
+  } catch (error) {
+    if ((error as { code?: string }).code !== "COLLECTION_DECODE_FAILED") throw error;
+    if (keys.length === 1) return [undefined];
+    return (await Promise.all(keys.map((key) => readRecords(context, [key])))).flat();
+  }
+}
+
+function* lostFields(stored: StoredRecord, given: readonly Path[]): Generator<string> {
+  for (const [name, value] of Object.entries(stored)) {
+    const inner = given.filter(([first]) => first === name).map((path) => path.slice(1));
+    if (inner.length === 0) yield name;
+    else if (value === null || inner.some((path) => path.length === 0)) continue;
+    else if (!isRecord(value)) yield name;
+    else for (const lost of lostFields(value, inner)) yield `${name}.${lost}`;
+  }
+}
