@@ -103,7 +103,39 @@ test("cancel says that a running attempt continues", async () => {
 test("retry --all counts the dead letters", async () => {
   const { run, json } = await setUp();
   expect((await run("retry q --all")).stdout).toBe("OK: Retried 1 dead letter\n");
-  expect(await json("retry q --all")).toEqual([0, { queue: "q", count: 0 }]);
+  expect(await json("retry q --all")).toEqual([0, { queue: "q", count: 0, outdated: 0 }]);
+});
+
+test("cancel with --id or --schedule leaves whatever else has the key", async () => {
+  const { queue, run, json } = await setUp();
+  const id = await queue.add("job", { key: "k" });
+  expect((await run("cancel q k --schedule")).code).toBe(3);
+  expect(await json(`cancel q k --id ${id}`)).toEqual([
+    0,
+    { queue: "q", key: "k", id, cancelled: true },
+  ]);
+  await queue.schedule("k", "job", { cron: "@daily" });
+  expect((await run(`cancel q k --id ${id}`)).code).toBe(3);
+  expect(await json("cancel q k --schedule")).toMatchObject([0, { cancelled: true }]);
+});
+
+test("an outdated dead letter is retried only with --force", async () => {
+  const { client, run, json } = await setUp();
+  const queue = await openQueue(client.other, "q", { backoffMs: [] });
+  const id = await queue.add("job", { key: "k" });
+  const stop = new AbortController();
+  await queue.work(() => Promise.reject(new Error("failed")), {
+    signal: stop.signal,
+    onError: () => stop.abort(),
+  });
+  await queue.cancel("k");
+  expect((await run("retry q --all")).stdout).toContain("1 dead letter, and left 1 outdated");
+  expect(await json("dead q")).toMatchObject([0, { id, key: "k", isOutdated: true }]);
+  expect(await run(`retry q ${id}`)).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("is outdated"),
+  });
+  expect(await json(`retry q ${id} --force`)).toMatchObject([0, { retried: true }]);
 });
 
 test.each([
@@ -147,6 +179,8 @@ test.each([
   ["jobs", 2, "needs the name"],
   ["get q", 2, "needs the key"],
   [`retry q ${ID} --all`, 2, "not both"],
+  ["retry q --all --force", 2, "only with the ID"],
+  [`cancel q k --id ${ID} --schedule`, 2, "not both"],
   ["discard q --all", 2, "takes no --all"],
   ["dead q --state due", 2, "takes no --state"],
   [`stats ${UNSAFE}`, 2, "a queue's name"],

@@ -90,6 +90,71 @@ test("shows why dead letters failed, and retries and discards them", async ({ ta
   expect(await bounces.stats()).toMatchObject({ due: 3, dead: 0 });
 });
 
+test("Cancel affects only the job that was shown, even if that has ended", async ({
+  tab,
+  client,
+}) => {
+  const prices = await openQueue(client, "prices");
+  const id = await prices.add({ price: 1 }, { key: "tea" });
+  const [attempt, stop] = [Promise.withResolvers<void>(), new AbortController()];
+  const working = prices.work(() => attempt.promise, { signal: stop.signal });
+  try {
+    await tab.signIn("queues?name=prices&state=running");
+    await tab.button("Cancel", tab.row("Jobs", id)).click();
+    await prices.schedule("tea", { price: 2 }, { cron: "@yearly" });
+    await runInShell(await tab.text("CLI equivalent"));
+  } finally {
+    stop.abort();
+    attempt.resolve();
+    await working;
+  }
+  await tab.button("Cancel the job").click();
+  await tab.sees("The job was not cancelled, because it has ended", tab.dialog);
+  expect(await prices.cancelSchedule("tea")).toBe(true);
+});
+
+test("a filter by state says how far it has searched, and goes on when asked", async ({
+  tab,
+  client,
+}) => {
+  const reminders = await openQueue(client, "reminders", { backoffMs: [2 * HOUR_MS] });
+  await client.transaction(async (tx) => {
+    for (let at = 0; at < 2_000; at++) await reminders.in(tx).add({ at }, { delayMs: HOUR_MS });
+  });
+  const id = await reminders.add({ to: "ada" });
+  const stop = new AbortController();
+  await reminders.work(() => Promise.reject(new Error("failed")), {
+    signal: stop.signal,
+    onError: () => stop.abort(),
+  });
+  await tab.signIn("queues?name=reminders&state=retrying");
+  await tab.sees(/None found.*Later jobs have not been searched/);
+  await tab.audit("unfinished-search");
+  await tab.button("Search further").click();
+  await tab.sees("Retrying", tab.row("Jobs", id));
+});
+
+test("an outdated dead letter is marked, and only Retry anyway retries it", async ({
+  tab,
+  client,
+}) => {
+  const stock = await openQueue(client, "stock", { backoffMs: [] });
+  await stock.add({ left: "old" }, { key: MARKUP });
+  await stock.add({ left: "few" }, { key: "tea" });
+  await failJobs(stock, 2);
+  await stock.cancel(MARKUP);
+  await tab.signIn("queues?name=stock&view=dead");
+  await tab.sees("Outdated", tab.row("Dead letters", '"old"'));
+  await tab.audit("outdated-dead-letter");
+  await tab.button("Retry all").click();
+  await tab.submit("Retry all");
+  await tab.sees("Retried 1 dead letter, and left 1 outdated");
+  await tab.button("Retry", tab.row("Dead letters", '"old"')).click();
+  await tab.submit("Retry anyway");
+  await tab.sees("No dead letters");
+  expect(await stock.get(MARKUP)).toMatchObject({ job: { left: "old" } });
+});
+
 test("a user sees and changes only the queues of their grants", async ({ tab, client }) => {
   for (const name of ["watched", "operated", "secret"])
     await (await openQueue(client, name)).add({ name }, { key: name });

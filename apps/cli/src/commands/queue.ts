@@ -29,6 +29,9 @@ interface QueueFlags extends StoreFlags {
   readonly state?: JobState;
   readonly limit?: number;
   readonly all?: boolean;
+  readonly force?: boolean;
+  readonly id?: string;
+  readonly schedule?: boolean;
 }
 
 interface Request extends QueueFlags {
@@ -49,11 +52,16 @@ const ACTIONS = {
   stats: { access: "read", run: printStats },
   jobs: { access: "read", flags: ["state", "limit"], run: printJobs },
   get: { access: "read", target: "the key of a job", run: getJob },
-  cancel: { access: "write", target: "the key of a job or a schedule", run: cancel },
+  cancel: {
+    access: "write",
+    target: "the key of a job or a schedule",
+    flags: ["id", "schedule"],
+    run: cancel,
+  },
   remove: { access: "write", target: "the ID of a job; 'queue jobs' lists them", run: remove },
   schedules: { access: "read", flags: ["limit"], run: printSchedules },
   dead: { access: "read", flags: ["limit"], run: printDeadLetters },
-  retry: { access: "write", target: DEAD_LETTER, flags: ["all"], run: retry },
+  retry: { access: "write", target: DEAD_LETTER, flags: ["all", "force"], run: retry },
   discard: { access: "write", target: DEAD_LETTER, run: discard },
 } satisfies Record<string, Action>;
 type ActionName = keyof typeof ACTIONS | "list";
@@ -76,6 +84,7 @@ Actions:
   retry NAME ID     run a dead letter again, or all of them with --all
   discard NAME ID   delete a dead letter
 
+A dead letter is outdated once its key has been used again or cancelled. Only --force retries it.
 Fields are separated by tabs. Control characters are escaped as by 'titan scan'.
 
 Examples:
@@ -98,7 +107,10 @@ export function registerQueue(program: CliCommand): void {
     .argument("[key|id]", "get, cancel: a key; remove, retry, discard: an ID")
     .choiceOption("--state <state>", "jobs: only those in this state", STATES)
     .countOption("-n, --limit <count>", "jobs, schedules, dead: stop after this many")
-    .option("--all", "retry: every dead letter");
+    .option("--id <id>", "cancel: only this job, if it still has the key")
+    .option("--schedule", "cancel: only a schedule")
+    .option("--all", "retry: every dead letter that is not outdated")
+    .option("--force", "retry: even if the dead letter is outdated");
   withStoreOptions(command).examples(QUEUE_HELP).plan(planQueue);
 }
 
@@ -116,10 +128,12 @@ function planQueue(
 ): Work {
   const action: Action | undefined = actionName === "list" ? undefined : ACTIONS[actionName];
   const refusal = (problem: string): UsageError => new UsageError(`queue ${actionName} ${problem}`);
-  for (const flag of ["state", "limit", "all"] as const) {
+  for (const flag of ["state", "limit", "all", "force", "id", "schedule"] as const) {
     if (flags[flag] !== undefined && !action?.flags?.includes(flag))
       throw refusal(`takes no --${flag}`);
   }
+  if (flags.all && flags.force) throw refusal("takes --force only with the ID of a dead letter");
+  if (flags.schedule && flags.id !== undefined) throw refusal("takes --id or --schedule, not both");
   if (action === undefined) {
     if (name !== undefined) throw refusal("takes no name; 'queue jobs' lists the jobs of a queue");
     return (context) => listQueues(context, flags);
@@ -173,10 +187,25 @@ async function getJob(context: CommandContext, queue: Queue, { target: key }: Re
   return notFound(context, queue, `job with the key ${quoted(key)}`, { key, found: false });
 }
 
-async function cancel(context: CommandContext, queue: Queue, { target: key }: Request): Ending {
+async function cancel(context: CommandContext, queue: Queue, request: Request): Ending {
+  const { target: key, id, schedule } = request;
+  if (id === undefined && schedule !== true) return cancelKey(context, queue, key);
+  const { call, print } = context;
+  const cancelled = await (id === undefined
+    ? queue.cancelSchedule(key, call)
+    : queue.cancelJob(key, id, call));
+  const subject = `${id === undefined ? "schedule" : `job ${quoted(id)}`} with the key ${quoted(key)}`;
+  if (!cancelled) return notFound(context, queue, subject, { key, id, cancelled });
+  const rest = id === undefined ? "" : "; no further attempt starts";
+  await print.done(`Cancelled the ${subject}${rest}`, { queue: queue.name, key, id, cancelled });
+}
+
+async function cancelKey(context: CommandContext, queue: Queue, key: string): Ending {
   const { call, print } = context;
   const cancelled = await queue.cancel(key, call);
-  const running = (await queue.get(key, call))?.state === "running";
+  // `cancel` does not report a running job. One that is found now may have been added since.
+  const job = await queue.get(key, call);
+  const running = job?.state === "running" && (await queue.cancelJob(key, job.id, call));
   const result = { key, cancelled, running };
   if (!cancelled && !running) {
     return notFound(context, queue, `job or schedule with the key ${quoted(key)}`, result);
@@ -191,9 +220,10 @@ async function remove(context: CommandContext, queue: Queue, { target: id }: Req
   await context.print.done(`Removed the job ${id}`, { queue: queue.name, id, removed });
 }
 
-async function retry(context: CommandContext, queue: Queue, { target: id, all }: Request): Ending {
+async function retry(context: CommandContext, queue: Queue, request: Request): Ending {
+  const { target: id, all, force } = request;
   if (all === true) return retryAll(context, queue);
-  const retried = await queue.retry(id, context.call);
+  const retried = await queue.retry(id, { ...context.call, force });
   if (!retried) return notFound(context, queue, `dead letter ${quoted(id)}`, { id, retried });
   await context.print.done(`Retried the dead letter ${id}`, { queue: queue.name, id, retried });
 }
@@ -202,13 +232,16 @@ async function retryAll({ call, ports, print }: CommandContext, queue: Queue): E
   const text = (count: number): string =>
     `Retried ${formatCount(count)} dead ${count === 1 ? "letter" : "letters"}`;
   let shownAtMs = ports.clock.monotonicMs();
-  const onProgress = (count: number): void => {
+  let outdated = 0;
+  const onProgress = (count: number, left: number): void => {
+    outdated = left;
     if (ports.clock.monotonicMs() - shownAtMs < PROGRESS_INTERVAL_MS) return;
     shownAtMs = ports.clock.monotonicMs();
     void print.status(text(count));
   };
   const count = await queue.retryAll({ ...call, onProgress }).finally(() => print.status(""));
-  await print.done(text(count), { queue: queue.name, count });
+  const rest = outdated === 0 ? "" : `, and left ${formatCount(outdated)} outdated`;
+  await print.done(text(count) + rest, { queue: queue.name, count, outdated });
 }
 
 async function discard(context: CommandContext, queue: Queue, { target: id }: Request): Ending {

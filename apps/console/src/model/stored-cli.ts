@@ -30,8 +30,10 @@ export const RECORD_COMMANDS = {
 
 export const QUEUE_COMMANDS = {
   remove: (queue: OfOwner, id: string) => on("queue remove", queue, [id]),
-  cancel: (queue: OfOwner, key: string) => on("queue cancel", queue, [key]),
-  retry: (queue: OfOwner, id: string) => on("queue retry", queue, [id]),
+  cancelJob: (queue: OfOwner, key: string, id: string) => on("queue cancel", queue, [key], { id }),
+  cancelSchedule: (queue: OfOwner, key: string) =>
+    on("queue cancel", queue, [key], { schedule: true }),
+  retry: (queue: OfOwner, id: string, force: boolean) => on("queue retry", queue, [id], { force }),
   retryAll: (queue: OfOwner) => on("queue retry", queue, [], { all: true }),
   discard: (queue: OfOwner, id: string) => on("queue discard", queue, [id]),
 };

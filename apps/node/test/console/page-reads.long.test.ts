@@ -9,10 +9,13 @@ import { Browser } from "./browser.js";
 const RECORDS = Number(process.env["TITAN_RECORDS"] ?? 20_000);
 const JOBS = RECORDS / 10;
 const JOBS_PER_COMMIT = 200;
+const OWNERS = ["later", "mails", "users"];
 /** A page has 25 rows, and a row may take two reads. */
 const MAX_KEYS_READ = 60;
+/** A filter by state gives up after 500 other jobs, in reads that double. */
+const MAX_KEYS_SKIPPED = 1_000;
 /** The search reads 64 keys of each collection and queue. */
-const MAX_KEYS_SEARCHED = 140;
+const MAX_KEYS_SEARCHED = 70 * OWNERS.length;
 
 const rig = new TlsRig();
 afterAll(() => rig.close());
@@ -65,6 +68,12 @@ test("a page of records or jobs reads only about what it shows", {
       for (let at = 0; at < JOBS_PER_COMMIT; at++) await queue.in(tx).add({ to: added + at });
     });
   }
+  const later = await openQueue(client, "later");
+  for (let added = 0; added < JOBS; added += JOBS_PER_COMMIT) {
+    await client.transaction(async (tx) => {
+      for (let at = 0; at < JOBS_PER_COMMIT; at++) await later.in(tx).add({}, { delayMs: 1e9 });
+    });
+  }
   await queue.add({}, { key: "last", delayMs: 3_600_000 });
 
   const browser = new Browser(node);
@@ -79,7 +88,7 @@ test("a page of records or jobs reads only about what it shows", {
   const keyspace = "default";
   const { owners } = await browser.call("listOwners", { keyspace });
   expect(meter.keys).toBeLessThan(MAX_KEYS_SEARCHED);
-  expect(owners.map(({ name }) => name)).toEqual(["mails", "users"]);
+  expect(owners.map(({ name }) => name)).toEqual(OWNERS);
   const filters = {
     all: {},
     byIndex: { index: "city", equals: ["city-7"] },
@@ -104,6 +113,16 @@ test("a page of records or jobs reads only about what it shows", {
     );
     expect(rows).toMatchObject([{ key: "last" }]);
   }
+  const delayed = { keyspace, name: "later" };
+  await measure("delayed", () => browser.call("listJobs", { ...delayed, state: "delayed" }));
+  meter.keys = 0;
+  const unfinished = await browser.call("listJobs", { ...delayed, state: "running" });
+  expect(unfinished).toEqual({
+    rows: [],
+    cursor: expect.any(String),
+    searchedToMs: expect.any(Number),
+  });
+  expect(meter.keys).toBeLessThan(MAX_KEYS_SKIPPED);
   process.stdout.write(`Keys read among ${RECORDS} records: ${JSON.stringify(reads)}\n`);
   expect(Object.entries(reads).filter(([, keys]) => keys === 0 || keys > MAX_KEYS_READ)).toEqual(
     [],

@@ -147,7 +147,7 @@ export class Jobs {
     }
     const prefix = `${this.#cluster.scenario.collections?.[0]}~queue`;
     const entries = await checker.retryUntilOk("read the queue", (sdk) => scanAll(sdk, prefix));
-    const left = entries.find(([key]) => !/#(format|dead#.*)$/.test(key));
+    const left = entries.find(([key]) => !/#(format|dead[#!].*)$/.test(key));
     if (left !== undefined) checker.fail("nothing is left behind", `${left[0]} remains`);
   }
 

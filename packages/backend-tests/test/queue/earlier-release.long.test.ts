@@ -69,6 +69,27 @@ describe.runIf(canBuildRelease(RELEASE))("beside release 0.8.0", () => {
     expect([await queue.cancel("k"), await queue.count()]).toEqual([true, 0]);
   });
 
+  test("each release lists and retries the keyed dead letters of the other", async () => {
+    const { db, advance } = await setUp();
+    const [old, queue] = [
+      await openOld(db, "q", { backoffMs: [] }),
+      await openQueue(db, "q", { backoffMs: [] }),
+    ];
+    for (const [first, second] of [
+      [old, queue],
+      [queue, old],
+    ] as const) {
+      const id = await first.add("job", { key: "k" });
+      await drain(first, () => Promise.reject(new Error("failed")));
+      expect(await all(second.deadLetters())).toMatchObject([{ id, error: "Error: failed" }]);
+      expect([(await second.stats()).dead, await second.retry(id)]).toEqual([1, true]);
+      const worker = startWorker(first);
+      await advance(0);
+      await worker.stop();
+      expect([worker.jobs(), await all(first.deadLetters())]).toEqual([["job"], []]);
+    }
+  });
+
   test("the jobs that an old worker has started are listed, and can be removed", async () => {
     const { old, queue, advance } = await setUp();
     const [id] = [await old.add("fails"), await old.add("runs", { key: "k" })];

@@ -3,7 +3,7 @@
 import type { Scalar } from "./field-types.js";
 
 export type CollectionErrorCode =
-  /** Another record has this primary key, or this value in the unique `index`. */
+  /** Another record has this primary key, or this value in the unique `index`. In a queue, the key is in use, or the dead letter is outdated. */
   | "COLLECTION_DUPLICATE"
   /** A primary key or an indexed field has an unsupported type or is too long; an index build found a record whose schema default is not stored; or a query bound has a type that the field cannot hold. */
   | "COLLECTION_NOT_INDEXABLE"

@@ -130,8 +130,15 @@ export interface ListOptions extends CallOptions {
 }
 
 export interface JobListOptions extends ListOptions {
-  /** Lists only these jobs. For any state but `due`, the keys of the other later jobs are read too. */
+  /** Lists only these jobs. Any state but `due` is searched for among the keys of all later jobs. */
   readonly state?: JobState | undefined;
+  /**
+   * Is called while that search skips other jobs, with their number so far and the position that it
+   * has reached. Returning false ends the listing, and `cursor` then continues it.
+   */
+  readonly onSkip?:
+    | ((search: { skipped: number; cursor: string; dueAt: Date }) => unknown)
+    | undefined;
 }
 
 export interface RemoveOptions extends RecordOptions {
@@ -139,15 +146,27 @@ export interface RemoveOptions extends RecordOptions {
   readonly dueAt?: Date | undefined;
 }
 
+export interface RetryOptions extends RecordOptions {
+  /**
+   * Retries an outdated dead letter too, as the next job of its key. That is still refused while a
+   * waiting job or a schedule has the key. @default false
+   */
+  readonly force?: boolean | undefined;
+}
+
 /** `timeoutMs` applies to each step. */
 export interface RetryAllOptions extends RecordOptions {
-  /** Is called after each step, with the number of dead letters that have been retried so far. */
-  readonly onProgress?: ((retried: number) => void) | undefined;
+  /** Is called after each step, with the numbers of dead letters retried and left so far. */
+  readonly onProgress?: ((retried: number, outdated: number) => void) | undefined;
 }
 
 /** A job that has failed all its attempts. */
 export interface DeadLetter<T> {
   readonly id: string;
+  /** The key that its job had, if any. A retry takes it again. */
+  readonly key?: string;
+  /** Whether that key has been used again or cancelled, so that a retry could undo newer work. */
+  readonly isOutdated?: boolean;
   /** It is `undefined` if the job does not fit this program's schema. */
   readonly job: T | undefined;
   /** The job as it is stored. */
@@ -221,11 +240,14 @@ export interface Queue<T = unknown, W = T> {
   /** Lists the dead letters, in the order in which their jobs were added. */
   deadLetters(options?: ListOptions): AsyncIterableIterator<DeadLetter<T>>;
 
-  /** Makes a dead letter due now, with all its attempts. Returns false if none has this ID. */
-  retry(id: string, options?: RecordOptions): Promise<boolean>;
+  /**
+   * Makes a dead letter due now, with its key and all its attempts. Returns false if none has this ID.
+   * @throws CollectionError `COLLECTION_DUPLICATE` if the dead letter is outdated
+   */
+  retry(id: string, options?: RetryOptions): Promise<boolean>;
 
   /**
-   * Retries each dead letter once, in several steps, and returns their number.
+   * Retries each dead letter that is not outdated once, in several steps, and returns their number.
    * @throws CollectionError `COLLECTION_PARTLY_WRITTEN` if it fails after some were retried
    */
   retryAll(options?: RetryAllOptions): Promise<number>;
@@ -241,6 +263,15 @@ export interface Queue<T = unknown, W = T> {
    * running job finishes its attempt, and gets no further one. Jobs that a schedule has added remain.
    */
   cancel(key: string, options?: RecordOptions): Promise<boolean>;
+
+  /**
+   * Cancels only the job with this ID, and returns whether it still had the key. If it waits, it is
+   * deleted. If it is running, it finishes its attempt and gets no further one.
+   */
+  cancelJob(key: string, id: string, options?: RecordOptions): Promise<boolean>;
+
+  /** Cancels only the schedule with this key, and returns whether there was one. */
+  cancelSchedule(key: string, options?: RecordOptions): Promise<boolean>;
 
   /**
    * Makes the workers add `job` at each occurrence of `cron`. It replaces the schedule with this key,

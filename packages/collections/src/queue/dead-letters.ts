@@ -1,19 +1,51 @@
 /**
  * Lists, corrects and removes dead letters, which are the jobs that have failed all their attempts.
  */
-import { attempt, type CallOptions, type Key, type Transaction } from "@titan/kv-common";
+import { attempt, type CallOptions } from "@titan/kv-common";
 import { CollectionError } from "../model/errors.js";
 import type { DeadLetter, ListOptions } from "./api.js";
 import { UNFINISHED } from "./attempts.js";
+import {
+  deleteWithLinks,
+  type LetterKey,
+  outdatedLetter,
+  readLetterKeys,
+} from "./dead-letter-keys.js";
+import { keyInUse, putUnstartedJob, readKeyUse, waitingId } from "./keyed-jobs.js";
 import type { ByteTransaction, QueueContext } from "./queue-context.js";
 import { ERROR_SUFFIX, JOB_ID, toText } from "./queue-keys.js";
 
 const NO_ERROR = "the store had no room for the error";
-/** The bounds of a transaction that retries several dead letters. */
+/** The bounds of a transaction that retries several dead letters, and of a step of a listing. */
 const BATCH_LETTERS = 64;
 const BATCH_BYTES = 256 * 1024;
 
+interface StoredLetter {
+  readonly id: string;
+  readonly deadKey: string;
+  readonly value: Uint8Array;
+  /** It is undefined if the job had no key. */
+  readonly keyed: LetterKey | undefined;
+}
+
 export async function* listDeadLetters(
+  context: QueueContext,
+  { limit, after, ...call }: ListOptions,
+): AsyncIterableIterator<DeadLetter<unknown>> {
+  const { store, keys } = context;
+  const letters = scanLetters(context, { ...call, limit, after });
+  for await (const batch of inBatches(letters, ({ json }) => json.length)) {
+    const ids = batch.map(({ id }) => id);
+    const letterKeys = await readLetterKeys(keys, ids, (wanted) => store.getMany(wanted, call));
+    for (const letter of batch) {
+      const keyed = letterKeys.get(letter.id);
+      yield { ...letter, ...(keyed && { key: keyed.key, isOutdated: keyed.isOutdated }) };
+    }
+  }
+}
+
+/** Yields the letters without their keys. */
+async function* scanLetters(
   { store, keys, codec }: QueueContext,
   { limit, after, ...call }: ListOptions,
 ): AsyncIterableIterator<DeadLetter<unknown>> {
@@ -48,77 +80,133 @@ export async function* listDeadLetters(
   if (letter) yield letter;
 }
 
-/** @returns the stored job, or undefined if no dead letter has this ID */
-export async function removeDeadLetter(
-  { keys }: QueueContext,
-  tx: Transaction<Uint8Array, Key>,
+async function* inBatches<T>(
+  items: AsyncIterable<T>,
+  bytesOf: (item: T) => number,
+): AsyncIterableIterator<T[]> {
+  let batch: T[] = [];
+  let bytes = 0;
+  for await (const item of items) {
+    const isFull = batch.length === BATCH_LETTERS || bytes + bytesOf(item) > BATCH_BYTES;
+    if (isFull && batch.length > 0) {
+      yield batch;
+      [batch, bytes] = [[], 0];
+    }
+    batch.push(item);
+    bytes += bytesOf(item);
+  }
+  if (batch.length > 0) yield batch;
+}
+
+/** @returns false if no dead letter has this ID */
+export async function discardDeadLetter(
+  context: QueueContext,
+  tx: ByteTransaction,
   id: string,
-): Promise<Uint8Array | undefined> {
+): Promise<boolean> {
+  const letter = await findLetter(context, tx, id);
+  if (letter !== undefined) deleteLetter(tx, letter);
+  return letter !== undefined;
+}
+
+/** @returns false if no dead letter has this ID */
+export async function retryDeadLetter(
+  context: QueueContext,
+  tx: ByteTransaction,
+  id: string,
+  force: boolean,
+): Promise<boolean> {
+  const letter = await findLetter(context, tx, id);
+  if (letter === undefined) return false;
+  if (letter.keyed?.isOutdated) {
+    const { key } = letter.keyed;
+    if (!force) throw outdatedLetter(context, id, key);
+    const use = await readKeyUse(context, tx, key);
+    if (use.schedule !== undefined) throw keyInUse(context, key, "a schedule");
+    if (waitingId(use) !== undefined) throw keyInUse(context, key, "a job that is waiting");
+  }
+  makeDue(context, tx, letter);
+  return true;
+}
+
+async function findLetter(
+  { keys }: QueueContext,
+  tx: ByteTransaction,
+  id: string,
+): Promise<StoredLetter | undefined> {
   if (!JOB_ID.test(id)) return undefined;
   for await (const { key, value } of tx.entries({ prefix: `${keys.deadPrefix}${id}#` })) {
     if (keys.parseDead(key) === undefined) continue;
-    tx.delete(key);
-    tx.delete(toText(key) + ERROR_SUFFIX);
-    return value;
+    const letterKeys = await readLetterKeys(keys, [id], (wanted) => tx.getMany(wanted));
+    return { id, deadKey: toText(key), value, keyed: letterKeys.get(id) };
   }
   return undefined;
 }
 
-/**
- * Yields the keys of the dead letters in batches. It passes each ID once, so retrying all of them
- * ends even while workers fail them again.
- */
-export async function* deadLetterBatches(
+function deleteLetter(tx: ByteTransaction, { deadKey, keyed }: StoredLetter): void {
+  for (const key of [deadKey, deadKey + ERROR_SUFFIX, ...(keyed?.links ?? [])]) tx.delete(key);
+}
+
+/** No job may be waiting with the letter's key. */
+function makeDue(context: QueueContext, tx: ByteTransaction, letter: StoredLetter): void {
+  const { id, value, keyed } = letter;
+  const job = { key: context.keys.newJobKey(id, 0, 0), value };
+  deleteLetter(tx, letter);
+  if (keyed === undefined) tx.put(job.key, value);
+  else putUnstartedJob(context, tx, { key: keyed.key, unstarted: undefined }, job);
+}
+
+/** Where a dead letter is stored, and the size of its job. */
+interface Place {
+  readonly id: string;
+  readonly deadKey: string;
+  readonly bytes: number;
+}
+
+/** It passes each ID once, so retrying all dead letters ends even while workers fail them again. */
+export function deadLetterBatches(
+  context: QueueContext,
+  call: CallOptions,
+): AsyncIterableIterator<Place[]> {
+  return inBatches(scanPlaces(context, call), ({ bytes }) => bytes);
+}
+
+async function* scanPlaces(
   { store, keys }: QueueContext,
   call: CallOptions,
-): AsyncIterableIterator<string[]> {
+): AsyncIterableIterator<Place> {
   let lastId = "";
-  let batch: string[] = [];
-  let bytes = 0;
   const range = { ...call, prefix: keys.deadPrefix, consistent: false } as const;
   for await (const { key, value } of store.entries(range)) {
     const id = keys.parseDead(key)?.id;
     if (id === undefined || id === lastId) continue;
     lastId = id;
-    if (
-      batch.length === BATCH_LETTERS ||
-      (batch.length > 0 && bytes + value.length > BATCH_BYTES)
-    ) {
-      yield batch;
-      batch = [];
-      bytes = 0;
-    }
-    batch.push(toText(key));
-    bytes += value.length;
+    yield { id, deadKey: toText(key), bytes: value.length };
   }
-  if (batch.length > 0) yield batch;
 }
 
-/** Makes the dead letters with these keys due. @returns how many still existed */
+/** Makes those of the dead letters due that still exist, and are not outdated. */
 export async function retryDeadLetters(
-  { keys }: QueueContext,
+  context: QueueContext,
   tx: ByteTransaction,
-  deadKeys: readonly string[],
-): Promise<number> {
-  const values = await tx.getMany(deadKeys);
-  let count = 0;
-  for (const [at, key] of deadKeys.entries()) {
+  places: readonly Place[],
+): Promise<{ retried: number; outdated: number }> {
+  const ids = places.map(({ id }) => id);
+  const values = await tx.getMany(places.map(({ deadKey }) => deadKey));
+  const letterKeys = await readLetterKeys(context.keys, ids, (wanted) => tx.getMany(wanted));
+  const letters = places.flatMap(({ id, deadKey }, at) => {
     const value = values[at];
-    const id = keys.parseDead(key)?.id;
-    if (value === undefined || id === undefined) continue;
-    tx.delete(key);
-    tx.delete(key + ERROR_SUFFIX);
-    tx.put(keys.newJobKey(id, 0, 0), value);
-    count += 1;
-  }
-  return count;
+    return value === undefined ? [] : { id, deadKey, value, keyed: letterKeys.get(id) };
+  });
+  const current = letters.filter(({ keyed }) => !keyed?.isOutdated);
+  for (const letter of current) makeDue(context, tx, letter);
+  return { retried: current.length, outdated: letters.length - current.length };
 }
 
 /** Deletes the dead letter, if any, of a job that has succeeded after it lost its lease. */
 export async function recordLateSuccess(context: QueueContext, id: string): Promise<void> {
   const keys = await keysOfLetter(context, id);
-  if (keys.length === 0) return;
-  await context.store.txn({ then: keys.map((key) => ({ type: "delete", key })) });
+  if (keys.length > 0) await deleteWithLinks(context, id, keys);
 }
 
 /** Stores the error of an attempt whose dead letter says only that it did not finish. */

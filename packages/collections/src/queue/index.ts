@@ -13,6 +13,7 @@ export type {
   QueueStats,
   RemoveOptions,
   RetryAllOptions,
+  RetryOptions,
   Schedule,
   ScheduleOptions,
   StoredQueue,

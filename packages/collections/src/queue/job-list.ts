@@ -2,18 +2,23 @@
 import { attempt, type CallOptions, COLLECTION, type RunOptions } from "@titan/kv-common";
 import { CollectionError } from "../model/errors.js";
 import type { JobListOptions, JobState, QueuedJob } from "./api.js";
-import { putUnstartedJob, readKeyUse, removeHolder } from "./keyed-jobs.js";
+import { cancelKeyedJob, readKeyUse } from "./keyed-jobs.js";
 import { readLabels } from "./labels.js";
 import type { ByteTransaction, QueueContext } from "./queue-context.js";
 import { addedAtMs, isBlocked, isRunning, JOB_ID, type JobFields, toText } from "./queue-keys.js";
 
 /** How many values a listing reads at once. */
 const VALUES_PER_READ = 32;
+const MAX_KEYS_PER_READ = 1_024;
 
-/** Walks the keys, and reads only the values of the jobs that it yields. */
+/**
+ * Walks the keys, and reads only the values of the jobs that it yields. An index by state would add
+ * writes to every attempt, so a filter has to pass over the keys of other jobs. Its reads start small,
+ * and grow only while they find too few.
+ */
 export async function* listJobs(
   context: QueueContext,
-  { limit = Infinity, after, state, ...call }: JobListOptions,
+  { limit = Infinity, after, state, onSkip, ...call }: JobListOptions,
 ): AsyncIterableIterator<QueuedJob<unknown>> {
   const { store, keys, clock } = context;
   let gt = keys.jobPrefix + (after ?? "");
@@ -30,10 +35,10 @@ export async function* listJobs(
     const job = keys.parseJob(jobKey);
     return job !== undefined && (state === undefined || state === stateOf(jobKey, job, nowMs));
   };
-  for (let left = limit, isAtEnd = false; left > 0 && !isAtEnd;) {
+  let skipped = 0;
+  for (let left = limit, misses = 0; left > 0;) {
     const wanted = Math.min(left, VALUES_PER_READ);
-    // Without a filter, the first keys are the wanted ones.
-    const most = state === undefined || state === "due" ? wanted : undefined;
+    const most = Math.min(wanted * 2 ** misses, MAX_KEYS_PER_READ);
     const jobKeys: string[] = [];
     let seen = 0;
     for await (const key of store.keys({ ...range, gt, limit: most, consistent: false })) {
@@ -41,10 +46,16 @@ export async function* listJobs(
       gt = toText(key);
       if (isWanted(gt) && jobKeys.push(gt) === wanted) break;
     }
-    isAtEnd = jobKeys.length < wanted && seen !== most;
     const jobs = await readJobs(context, jobKeys, nowMs, call);
     left -= jobs.length;
+    skipped += seen - jobKeys.length;
     yield* jobs;
+    misses = jobKeys.length === wanted ? 0 : misses + 1;
+    if (misses === 0) continue;
+    if (seen < most) return;
+    const last = keys.parseJob(gt);
+    const cursor = gt.slice(keys.jobPrefix.length);
+    if (last && onSkip?.({ skipped, cursor, dueAt: new Date(last.timeMs) }) === false) return;
   }
 }
 
@@ -110,20 +121,15 @@ export async function removeJob(
   jobKey: string,
 ): Promise<"removed" | "running" | "moved"> {
   const { keys, clock } = context;
-  if (isRunning(keys.parseJob(jobKey) as JobFields, clock.wallMs())) return "running";
+  const job = keys.parseJob(jobKey) as JobFields;
+  if (isRunning(job, clock.wallMs())) return "running";
   if ((await tx.get(jobKey)) === undefined) return "moved";
   const key = (await readLabels(keys, [jobKey], (wanted) => tx.getMany(wanted))).get(jobKey);
-  tx.delete(jobKey);
-  if (key === undefined) return "removed";
-  tx.delete(keys.labelOf(jobKey));
-  const use = await readKeyUse(context, tx, key);
-  const { unstarted, started } = use;
-  const holder = [unstarted, started].find((one) => one?.jobKey === jobKey);
-  if (holder !== undefined) removeHolder(context, tx, key, holder);
-  if (holder === started && unstarted?.job !== undefined && isBlocked(unstarted.jobKey)) {
-    const { id, value } = unstarted.job;
-    putUnstartedJob(context, tx, use, { key: keys.newJobKey(id, 0, 0), value });
+  if (key !== undefined) {
+    cancelKeyedJob(context, tx, await readKeyUse(context, tx, key), job.id);
+    tx.delete(keys.labelOf(jobKey));
   }
+  tx.delete(jobKey);
   return "removed";
 }
 

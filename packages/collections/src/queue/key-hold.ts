@@ -109,7 +109,8 @@ export class KeyHold {
     const key = keys.startedPointerKey(this.#key);
     const [, value] = this.#pointers;
     const unchanged = value === undefined ? { key, exists: false } : { key, value };
-    const links = { if: [unchanged], then: this.#relink(from, next) };
+    const then = [...this.#relink(from, next), ...this.#relinkLetter(from, jobKey)];
+    const links = { if: [unchanged], then };
     if (!(await mover.apply({ ...move, to, links }))) return "refused";
     if (to !== move.to) return "diverted";
     this.#pointers = [undefined, next && keys.pointerTo(next)];
@@ -137,6 +138,18 @@ export class KeyHold {
       ...deletions,
       { type: "put", key: keys.labelOf(next.jobKey), value: toBytes(this.#key) },
       { type: "put", key: nextPointerKey, value: keys.pointerTo(next) },
+    ];
+  }
+
+  /** A dead letter is the last job of its key until a worker takes another (see `dead-letter-keys.ts`). */
+  #relinkLetter(from: string, to: string | undefined): Links["then"] {
+    const { keys } = this.#context;
+    const pointerKey = keys.deadPointerKey(this.#key);
+    const id = to?.startsWith(keys.deadPrefix) ? keys.parseDead(to)?.id : undefined;
+    if (id === undefined) return hasStarted(from) ? [] : [{ type: "delete", key: pointerKey }];
+    return [
+      { type: "put", key: keys.deadLabelOf(id), value: toBytes(this.#key) },
+      { type: "put", key: pointerKey, value: toBytes(id) },
     ];
   }
 }

@@ -12,7 +12,7 @@
  */
 import { CollectionError } from "../model/errors.js";
 import type { ByteTransaction, QueueContext } from "./queue-context.js";
-import { isRunning, type JobFields, type Pointer, toBytes } from "./queue-keys.js";
+import { isBlocked, isRunning, type JobFields, type Pointer, toBytes } from "./queue-keys.js";
 
 export interface NewJob {
   readonly id: string;
@@ -34,6 +34,8 @@ export interface KeyUse {
   readonly schedule: Uint8Array | undefined;
   readonly unstarted: Holder | undefined;
   readonly started: Holder | undefined;
+  /** Whether the key has a pointer to a dead letter (see `dead-letter-keys.ts`). */
+  readonly hasFailed: boolean;
 }
 
 export async function readKeyUse(
@@ -41,8 +43,12 @@ export async function readKeyUse(
   tx: ByteTransaction,
   key: string,
 ): Promise<KeyUse> {
-  const wanted = [keys.scheduleKey(key), keys.pointerKey(key), keys.startedPointerKey(key)];
-  const [schedule, ...pointers] = await tx.getMany(wanted);
+  const [schedule, deadPointer, ...pointers] = await tx.getMany([
+    keys.scheduleKey(key),
+    keys.deadPointerKey(key),
+    keys.pointerKey(key),
+    keys.startedPointerKey(key),
+  ]);
   const follow = async (stored: Uint8Array | undefined): Promise<Holder | undefined> => {
     if (stored === undefined) return undefined;
     const pointer = keys.parsePointer(stored);
@@ -51,7 +57,7 @@ export async function readKeyUse(
     return { ...pointer, job: fields && value && { ...fields, value } };
   };
   const [unstarted, started] = await Promise.all(pointers.map(follow));
-  return { key, schedule, unstarted, started };
+  return { key, schedule, unstarted, started, hasFailed: deadPointer !== undefined };
 }
 
 /**
@@ -82,7 +88,7 @@ export function addKeyedJob(
 export function putUnstartedJob(
   { keys }: QueueContext,
   tx: ByteTransaction,
-  { key, unstarted }: KeyUse,
+  { key, unstarted }: Pick<KeyUse, "key" | "unstarted">,
   job: Omit<NewJob, "id">,
 ): void {
   // The store may refuse any of these writes, and the caller may catch that and commit. So the new
@@ -108,8 +114,29 @@ export function putUnstartedJob(
 /** Leaves no job of the key a further attempt. @returns whether one was waiting */
 export function cancelKeyedJobs(context: QueueContext, tx: ByteTransaction, use: KeyUse): boolean {
   const { key, unstarted } = use;
+  if (use.hasFailed) tx.delete(context.keys.deadPointerKey(key));
   if (unstarted !== undefined) removeHolder(context, tx, key, unstarted);
   return stopStartedJob(context, tx, use) || unstarted?.job !== undefined;
+}
+
+/** Leaves one job of the key no further attempt. @returns false if no job of the key has this ID */
+export function cancelKeyedJob(
+  context: QueueContext,
+  tx: ByteTransaction,
+  use: KeyUse,
+  id: string,
+): boolean {
+  const { key, unstarted, started } = use;
+  if (unstarted?.job?.id === id) {
+    removeHolder(context, tx, key, unstarted);
+    return true;
+  }
+  if (started?.job?.id !== id) return false;
+  if (stopStartedJob(context, tx, use) && unstarted?.job && isBlocked(unstarted.jobKey)) {
+    const due = context.keys.newJobKey(unstarted.job.id, 0, 0);
+    putUnstartedJob(context, tx, use, { key: due, value: unstarted.job.value });
+  }
+  return true;
 }
 
 /**
@@ -132,7 +159,7 @@ function stopStartedJob(context: QueueContext, tx: ByteTransaction, use: KeyUse)
 }
 
 /** Deletes a job with its label and its pointer. */
-export function removeHolder(
+function removeHolder(
   { keys }: QueueContext,
   tx: ByteTransaction,
   key: string,

@@ -5,10 +5,14 @@ import { hasKeyMark, type QueueKeys, toText } from "./queue-keys.js";
 
 const LABELS_PER_SWEEP = 64;
 
-/** Unlike `toText`, this keeps a byte order mark at the start of a key. */
 const labelDecoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 export type GetMany = (wanted: string[]) => Promise<readonly (Uint8Array | undefined)[]>;
+
+/** Returns the caller's key in a label. Unlike `toText`, this keeps a byte order mark at its start. */
+export function keyIn(label: Uint8Array): string {
+  return labelDecoder.decode(label);
+}
 
 /** @returns by the stored key of each job that has a label, the caller's key in it */
 export async function readLabels(
@@ -22,7 +26,7 @@ export async function readLabels(
   const labels = await getMany(marked.map((jobKey) => keys.labelOf(jobKey)));
   for (const [at, jobKey] of marked.entries()) {
     const label = labels[at];
-    if (label !== undefined) found.set(jobKey, labelDecoder.decode(label));
+    if (label !== undefined) found.set(jobKey, keyIn(label));
   }
   return found;
 }

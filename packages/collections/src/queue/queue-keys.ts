@@ -5,6 +5,8 @@
  *   ROOT#job#DUE#ID#ATTEMPTS#TOKEN     a job that is due, delayed or running
  *   ROOT#dead#ID#TIME#ATTEMPTS         a dead letter
  *   ROOT#dead#ID#TIME#ATTEMPTS#error   its error
+ *   ROOT#dead!key#ID                   its label, if its job had a key
+ *   ROOT#dead!last#KEY                 the pointer to the dead letter of a key's last job
  *   ROOT#key#KEY                       the pointer to a keyed job that has not started
  *   ROOT#job!key#DUE#ID#0000#TOKEN     the label of that job
  *   ROOT#run#KEY                       the pointer to a keyed job that has started
@@ -118,6 +120,11 @@ export function hasKeyMark(jobKey: string): boolean {
   return KEYED_JOB.test(jobKey);
 }
 
+/** Whether a dead letter may have a label. */
+export function isKeyedId(id: string): boolean {
+  return id.startsWith(KEY_MARK, 16);
+}
+
 export function hasStarted(jobKey: string): boolean {
   return !UNSTARTED_JOB.test(jobKey);
 }
@@ -225,6 +232,14 @@ export class QueueKeys {
 
   labelOf(jobKey: string): string {
     return this.labelPrefixes[hasStarted(jobKey) ? 1 : 0] + jobKey.slice(this.jobPrefix.length);
+  }
+
+  deadLabelOf(id: string): string {
+    return `${this.root}#dead!key#${id}`;
+  }
+
+  deadPointerKey(key: string): string {
+    return `${this.root}#dead!last#${key}`;
   }
 
   scheduleKey(key: string): string {

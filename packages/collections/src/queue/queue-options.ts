@@ -34,7 +34,11 @@ const QUEUE_OPTIONS: OptionNames<QueueOptions> = {
 };
 const WORK_OPTIONS: OptionNames<WorkOptions> = { concurrency: true, signal: true, onError: true };
 const LIST_OPTIONS = { limit: true, after: true, ...CALL_OPTIONS } as const;
-const JOB_LIST_OPTIONS: OptionNames<JobListOptions> = { state: true, ...LIST_OPTIONS };
+const JOB_LIST_OPTIONS: OptionNames<JobListOptions> = {
+  state: true,
+  onSkip: true,
+  ...LIST_OPTIONS,
+};
 const JOB_STATES: readonly JobState[] = ["due", "delayed", "retrying", "blocked", "running"];
 
 export function checkName(name: unknown): void {
@@ -92,7 +96,7 @@ export function toListOptions(
   options: JobListOptions | undefined,
 ): JobListOptions {
   checkOptions(options, method === "jobs" ? JOB_LIST_OPTIONS : LIST_OPTIONS, `${method}()`);
-  const { limit, after, state } = options ?? {};
+  const { limit, after, state, onSkip } = options ?? {};
   if (limit !== undefined && !Number.isInteger(toNumber("limit", limit, 1, 2 ** 30))) {
     throw new RangeError(`limit must be an integer, not ${limit}`);
   }
@@ -100,11 +104,18 @@ export function toListOptions(
   if (state !== undefined && !JOB_STATES.includes(state)) {
     throw wrongType("state", `one of ${JOB_STATES.join(", ")}`, state);
   }
+  if (onSkip !== undefined && typeof onSkip !== "function") {
+    throw wrongType("onSkip", "a function", onSkip);
+  }
   return options ?? {};
 }
 
+export function checkId(id: unknown, owner: "a job" | "a dead letter"): void {
+  if (typeof id !== "string") throw wrongType(`the ID of ${owner}`, "a string", id);
+}
+
 export function checkRemoval(id: unknown, { dueAt }: RemoveOptions = {}): void {
-  if (typeof id !== "string") throw wrongType("the ID of a job", "a string", id);
+  checkId(id, "a job");
   if (dueAt !== undefined && !(kindOf(dueAt) === "Date" && dueAt.getTime() >= 0)) {
     throw wrongType("dueAt", "the Date of a listed job", dueAt);
   }

@@ -14,18 +14,27 @@ import { checkOptions, type OptionNames } from "@titan/platform";
 import { kindOf, wrongType } from "@titan/platform/portable-checks";
 import type { AnyTransaction, RecordOptions } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
-import type { AddOptions, Queue, RemoveOptions, RetryAllOptions, ScheduleOptions } from "./api.js";
+import type {
+  AddOptions,
+  Queue,
+  RemoveOptions,
+  RetryAllOptions,
+  RetryOptions,
+  ScheduleOptions,
+} from "./api.js";
 import { parseTiming } from "./cron.js";
 import {
   deadLetterBatches,
+  discardDeadLetter,
   listDeadLetters,
-  removeDeadLetter,
+  retryDeadLetter,
   retryDeadLetters,
 } from "./dead-letters.js";
 import { describeFailure } from "./failures.js";
 import { findJob, getJob, listJobs, removeJob } from "./job-list.js";
 import {
   addKeyedJob,
+  cancelKeyedJob,
   cancelKeyedJobs,
   type KeyUse,
   type NewJob,
@@ -39,6 +48,7 @@ import {
 } from "./queue-context.js";
 import { toText } from "./queue-keys.js";
 import {
+  checkId,
   checkKey,
   checkKeyOptions,
   checkRemoval,
@@ -60,6 +70,7 @@ const SCHEDULE_OPTIONS: OptionNames<ScheduleOptions> = {
   ...WRITE_OPTIONS,
 };
 const REMOVE_OPTIONS: OptionNames<RemoveOptions> = { dueAt: true, ...WRITE_OPTIONS };
+const RETRY_OPTIONS: OptionNames<RetryOptions> = { force: true, ...WRITE_OPTIONS };
 const RETRY_ALL_OPTIONS: OptionNames<RetryAllOptions> = { onProgress: true, ...WRITE_OPTIONS };
 /** A job that moves this often while `remove` looks for it is being run. */
 const MAX_SEARCHES = 3;
@@ -84,13 +95,7 @@ export function createQueue(context: QueueContext): Queue {
       );
     },
     in: (given) => inTransaction(context, given, checks),
-    async cancel(key, options) {
-      checkOptions(options, WRITE_OPTIONS, "cancel()");
-      checkKey(key);
-      return transactOnKey(context, options, { key, bytes: 0 }, (tx, use) =>
-        cancel(context, tx, use),
-      );
-    },
+    ...cancelling(context),
     schedule: (key, job, options) => schedule(context, key, job, options),
     schedules: (options) => listSchedules(context, toListOptions("schedules", options)),
     async get(key, options) {
@@ -120,8 +125,38 @@ export function createQueue(context: QueueContext): Queue {
     },
     deadLetters: (options) => listDeadLetters(context, toListOptions("deadLetters", options)),
     retryAll: (options) => retryAll(context, options),
-    retry: (id, options) => resolveDeadLetter(context, "retry", id, options),
-    discard: (id, options) => resolveDeadLetter(context, "discard", id, options),
+    retry: (id, options) => retry(context, id, options),
+    async discard(id, options) {
+      checkOptions(options, WRITE_OPTIONS, "discard()");
+      checkId(id, "a dead letter");
+      return transact(context, options, (tx) => discardDeadLetter(context, tx, id));
+    },
+  };
+}
+
+function cancelling(context: QueueContext): Pick<Queue, "cancel" | "cancelJob" | "cancelSchedule"> {
+  const onKey = async (
+    method: string,
+    key: string,
+    options: RecordOptions | undefined,
+    write: (tx: ByteTransaction, use: KeyUse) => boolean | Promise<boolean>,
+  ): Promise<boolean> => {
+    checkOptions(options, WRITE_OPTIONS, method);
+    checkKey(key);
+    return transactOnKey(context, options, { key, bytes: 0 }, write);
+  };
+  return {
+    cancel: (key, options) =>
+      onKey("cancel()", key, options, (tx, use) => cancel(context, tx, use)),
+    async cancelJob(key, id, options) {
+      checkId(id, "a job");
+      return onKey("cancelJob()", key, options, (tx, use) => cancelKeyedJob(context, tx, use, id));
+    },
+    cancelSchedule: (key, options) =>
+      onKey("cancelSchedule()", key, options, async (tx, use) => {
+        if (use.schedule !== undefined) await removeSchedule(context, tx, use);
+        return use.schedule !== undefined;
+      }),
   };
 }
 
@@ -227,10 +262,13 @@ async function retryAll(context: QueueContext, options?: RetryAllOptions): Promi
     throw wrongType("onProgress", "a function", onProgress);
   }
   let written = 0;
+  let outdated = 0;
   try {
     for await (const batch of deadLetterBatches(context, { timeoutMs, signal })) {
-      written += await transact(context, options, (tx) => retryDeadLetters(context, tx, batch));
-      onProgress?.(written);
+      const step = await transact(context, options, (tx) => retryDeadLetters(context, tx, batch));
+      written += step.retried;
+      outdated += step.outdated;
+      onProgress?.(written, outdated);
     }
   } catch (cause) {
     if (written === 0) throw cause;
@@ -263,20 +301,12 @@ async function schedule(
   await Promise.all([parsed, written]);
 }
 
-async function resolveDeadLetter(
-  context: QueueContext,
-  action: "retry" | "discard",
-  id: string,
-  options: RecordOptions | undefined,
-): Promise<boolean> {
-  checkOptions(options, WRITE_OPTIONS, `${action}()`);
-  if (typeof id !== "string") throw wrongType("the ID of a dead letter", "a string", id);
-  return transact(context, options, async (tx) => {
-    const job = await removeDeadLetter(context, tx, id);
-    if (job === undefined) return false;
-    if (action === "retry") tx.put(context.keys.newJobKey(id, 0, 0), job);
-    return true;
-  });
+async function retry(context: QueueContext, id: string, options?: RetryOptions): Promise<boolean> {
+  checkOptions(options, RETRY_OPTIONS, "retry()");
+  checkId(id, "a dead letter");
+  const { force = false } = options ?? {};
+  if (typeof force !== "boolean") throw wrongType("force", "true or false", force);
+  return transact(context, options, (tx) => retryDeadLetter(context, tx, id, force));
 }
 
 function newJob(

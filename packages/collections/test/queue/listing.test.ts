@@ -91,6 +91,26 @@ test("a page reads only what it shows, and so does the removal of a listed job",
   expect(reads).toBe(5 + 5 + 1);
 });
 
+test("a search by state can be ended and continued, and misses no job", async () => {
+  const { queue, advance } = await setUp({ backoffMs: [2_000] });
+  await queue.add("retrying");
+  startWorker(queue, fail);
+  await advance(0);
+  await Promise.all(range(300).map((job) => queue.add(job, { delayMs: 1_000 + 5 * job })));
+  const steps: [number, unknown[]][] = [];
+  for (let after: string | undefined; steps.length === 0 || after !== undefined;) {
+    const search = { skipped: 0, cursor: undefined as string | undefined };
+    const onSkip = (reached: { skipped: number; cursor: string }) =>
+      reached.skipped < 100 || !Object.assign(search, reached);
+    const jobs = await all(queue.jobs({ state: "retrying", limit: 10, after, onSkip }));
+    steps.push([search.skipped, jobs.map(({ job }) => job)]);
+    after = search.cursor;
+  }
+  expect(steps.flatMap(([, jobs]) => jobs)).toEqual(["retrying"]);
+  expect(steps).toHaveLength(3);
+  expect(Math.max(...steps.map(([skipped]) => skipped))).toBeLessThan(200);
+});
+
 test("a waiting job is removed by its ID, wherever it is", async () => {
   const { db, queue } = await setUp();
   const options = [{}, { delayMs: 1e9 }, { key: "k" }];
@@ -144,6 +164,8 @@ test("wrong arguments are refused", async () => {
   await expect(all(queue.jobs({ after: "page2" }))).rejects.toThrow("the cursor of a job");
   await expect(all(queue.deadLetters({ after: "page2" }))).rejects.toThrow("the ID of a dead");
   await expect(queue.get(undefined as never)).rejects.toThrow(TypeError);
+  expect(() => queue.jobs({ onSkip: 7 as never })).toThrow("onSkip");
+  await expect(queue.cancelJob("k", undefined as never)).rejects.toThrow("the ID of a job");
   await expect(queue.remove(7 as never)).rejects.toThrow(TypeError);
   await expect(queue.remove("id", { dueAt: 7 as never })).rejects.toThrow("dueAt");
   await expect(queue.retryAll({ onProgress: 7 as never })).rejects.toThrow("onProgress");

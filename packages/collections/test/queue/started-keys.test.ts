@@ -91,16 +91,12 @@ describe("during an attempt", () => {
     expect(runs).toEqual(["old", "old", "new"]);
   });
 
-  test("a successor starts when its predecessor becomes a dead letter, which has no key", async () => {
-    const { queue, id, runs, end, advance } = await running({ backoffMs: [] });
+  test("a successor starts when its predecessor becomes a dead letter", async () => {
+    const { queue, runs, end, advance } = await running({ backoffMs: [] });
     await queue.add("new", KEY);
     await advance(0);
     await end("fails");
     expect([runs, await queue.get("k")]).toEqual([["old", "new"], undefined]);
-    const later = await queue.add("later", { ...KEY, delayMs: 1e6 });
-    await queue.retry(id);
-    await advance(0);
-    expect([runs.at(-1), (await queue.get("k"))?.id]).toEqual(["old", later]);
   });
 
   test("a successor starts when its waiting predecessor is removed", async () => {
@@ -156,6 +152,49 @@ describe("during an attempt", () => {
     await queue.add("other", { key: "other" });
     await advance(0);
     expect(runs).toEqual(["old", "other"]);
+  });
+});
+
+describe("a call for one job or one schedule leaves the others of its key", () => {
+  test("cancelJob ends a running job's retries, and its successor starts", async () => {
+    const { queue, id, runs, end, leftovers } = await running();
+    await queue.add("new", KEY);
+    expect(await queue.cancelJob("k", id)).toBe(true);
+    await end("fails");
+    expect([runs, await leftovers()]).toEqual([["old", "new"], []]);
+  });
+
+  test("cancelJob deletes a successor, and the running job keeps its retry", async () => {
+    const { queue, runs, end, advance } = await running();
+    expect(await queue.cancelJob("k", await queue.add("new", KEY))).toBe(true);
+    await end("fails");
+    await advance(60_000, 10_000);
+    expect(runs).toEqual(["old", "old"]);
+  });
+
+  test("cancelJob leaves a schedule, and returns false once the job has ended", async () => {
+    const { queue, id, end } = await running();
+    await queue.schedule("k", "job", { cron: "@daily" });
+    expect(await queue.cancelJob("k", id)).toBe(true);
+    await end("succeeds");
+    expect([await queue.cancelJob("k", id), await queue.cancelSchedule("k")]).toEqual([
+      false,
+      true,
+    ]);
+    await queue.add("new", { ...KEY, delayMs: 1 });
+    expect([await queue.cancelJob("k", id), await queue.cancelSchedule("k")]).toEqual([
+      false,
+      false,
+    ]);
+    expect(await queue.count()).toBe(1);
+  });
+
+  test("cancelSchedule leaves a running job its retry", async () => {
+    const { queue, end } = await running();
+    await queue.schedule("k", "job", { cron: "@daily" });
+    expect(await queue.cancelSchedule("k")).toBe(true);
+    await end("fails");
+    expect(await queue.get("k")).toMatchObject({ state: "retrying" });
   });
 });
 

@@ -1,20 +1,31 @@
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import type { DeadLetterRow, OfOwner, ResponseOf } from "../../model/api.js";
-import { counted } from "../../model/quantities.js";
+import { counted, formatCount } from "../../model/quantities.js";
 import { QUEUE_COMMANDS } from "../../model/stored-cli.js";
 import { call } from "../../state/http.js";
 import { type Action, ActionDialog, RemoveButton } from "../../ui/action-dialog.js";
 import { DialogButton } from "../../ui/dialog.js";
 import type { Column } from "../../ui/layout.js";
 import { Snippet } from "../../ui/snippet.js";
-import { Notice } from "../../ui/status.js";
-import { Contents, JobView, Moment, QueueList } from "./queue-list.js";
+import { Badge, Notice } from "../../ui/status.js";
+import { Contents, JobKey, JobView, Moment, QueueList } from "./queue-list.js";
 
 const GONE = "The dead letter was already gone";
 
 const COLUMNS: readonly Column<DeadLetterRow>[] = [
-  { title: "ID", cell: ({ id }) => <code>{id}</code> },
+  {
+    title: "ID and key",
+    cell: ({ id, key, isOutdated }) => (
+      <>
+        <code>{id}</code>
+        <div class="row">
+          <JobKey text={key} />
+          {isOutdated && <Badge tone="warning">Outdated</Badge>}
+        </div>
+      </>
+    ),
+  },
   { title: "Failed", cell: ({ failedAtMs }) => <Moment atMs={failedAtMs} /> },
   { title: "Attempts", kind: "number", cell: ({ attempts }) => attempts },
   { title: "Error", cell: ({ error }) => <span class="cell">{error}</span> },
@@ -45,11 +56,13 @@ export function DeadLetters({ queue }: { queue: OfOwner }): VNode {
 }
 
 function Actions({ queue, letter }: { queue: OfOwner; letter: DeadLetterRow }): VNode {
-  const { id } = letter;
+  const { id, isOutdated: force } = letter;
   const retry: Action = {
-    commands: QUEUE_COMMANDS.retry(queue, id),
+    commands: QUEUE_COMMANDS.retry(queue, id, force),
     run: async () =>
-      (await call("retryDeadLetter", { ...queue, id })).isDone ? "The job is due again" : GONE,
+      (await call("retryDeadLetter", { ...queue, id, force })).isDone
+        ? "The job is due again"
+        : GONE,
   };
   const discard: Action = {
     commands: QUEUE_COMMANDS.discard(queue, id),
@@ -59,7 +72,17 @@ function Actions({ queue, letter }: { queue: OfOwner; letter: DeadLetterRow }): 
         : GONE,
   };
   const retryDialog = (
-    <ActionDialog title={`Retry dead letter ${id}`} verb="Retry" plan={() => retry}>
+    <ActionDialog
+      title={`Retry dead letter ${id}`}
+      verb={force ? "Retry anyway" : "Retry"}
+      isDestructive={force}
+      plan={() => retry}
+    >
+      {force && (
+        <Notice tone="warning" title="This dead letter is outdated.">
+          Its key has been used again or cancelled, so a retry can undo newer work.
+        </Notice>
+      )}
       <p>The job becomes due now, with all its attempts.</p>
       <JobView job={letter} />
     </ActionDialog>
@@ -81,16 +104,19 @@ function RetryAll({ queue }: { queue: OfOwner }): VNode {
   const retried = useSignal(0);
   const run: Action["run"] = async (closed) => {
     let cursor: string | undefined;
+    let outdated = 0;
     do {
       const batch: ResponseOf<"retryDeadLetters"> = await call("retryDeadLetters", {
         ...queue,
         cursor,
       });
       retried.value += batch.retried;
+      outdated += batch.outdated;
       cursor = batch.cursor;
     } while (cursor !== undefined && !closed.aborted);
     const verb = cursor === undefined ? "Retried" : "Stopped after retrying";
-    return `${verb} ${counted(retried.value, "dead letter")}`;
+    const rest = outdated === 0 ? "" : `, and left ${formatCount(outdated)} outdated`;
+    return `${verb} ${counted(retried.value, "dead letter")}${rest}`;
   };
   return (
     <ActionDialog
@@ -98,7 +124,7 @@ function RetryAll({ queue }: { queue: OfOwner }): VNode {
       verb="Retry all"
       plan={() => ({ commands: QUEUE_COMMANDS.retryAll(queue), run })}
     >
-      <p>Every dead letter becomes due now, with all its attempts.</p>
+      <p>Every dead letter that is not outdated becomes due now, with all its attempts.</p>
       {retried.value > 0 && (
         <Notice tone="info" title="Closing this dialog stops the retries.">
           {counted(retried.value, "dead letter")} retried so far.

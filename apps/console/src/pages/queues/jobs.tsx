@@ -12,7 +12,7 @@ import { Select, TextField } from "../../ui/fields.js";
 import { Icon } from "../../ui/icon.js";
 import type { Column } from "../../ui/layout.js";
 import { Badge, type Tone } from "../../ui/status.js";
-import { Contents, JobView, Moment, QueueList } from "./queue-list.js";
+import { Contents, JobKey, JobView, Moment, QueueList } from "./queue-list.js";
 
 const STATES: Readonly<Record<JobState, string>> = {
   due: "Due",
@@ -25,15 +25,7 @@ const TONES: Partial<Record<JobState, Tone>> = { due: "info", retrying: "warning
 
 const COLUMNS: readonly Column<JobRow>[] = [
   { title: "ID", cell: ({ id }) => <code>{id}</code> },
-  {
-    title: "Key",
-    cell: ({ key }) =>
-      key && (
-        <span class="cell short" title={key}>
-          {key}
-        </span>
-      ),
-  },
+  { title: "Key", cell: ({ key }) => <JobKey text={key} /> },
   {
     title: "State",
     cell: ({ state }) => <Badge tone={TONES[state]}>{STATES[state]}</Badge>,
@@ -99,9 +91,12 @@ function CancelJob({ queue, job }: { queue: OfOwner; job: JobRow }): VNode {
   const isRunning = state === "running" && key !== undefined;
   const plan = (): Action => {
     if (isRunning) {
-      const run = () =>
-        call("cancelKey", { ...queue, key }).then(() => "The job gets no further attempt");
-      return { commands: QUEUE_COMMANDS.cancel(queue, key), run };
+      const run = async (): Promise<string> => {
+        const { isDone } = await call("cancelJob", { ...queue, key, id });
+        if (!isDone) throw new Error("The job was not cancelled, because it has ended.");
+        return "The job gets no further attempt";
+      };
+      return { commands: QUEUE_COMMANDS.cancelJob(queue, key, id), run };
     }
     const run = async (): Promise<string> => {
       const { isDone } = await call("removeJob", { ...queue, id, dueAtMs });
@@ -114,7 +109,7 @@ function CancelJob({ queue, job }: { queue: OfOwner; job: JobRow }): VNode {
     <ActionDialog title={`Cancel job ${id}`} verb="Cancel the job" isDestructive plan={plan}>
       <p>
         {isRunning
-          ? "The running attempt continues, but is not retried. A job that waits with the same key is deleted."
+          ? "The running attempt continues, but is not retried. A job that waits with the same key starts after it."
           : "This deletes the job, and cannot be undone."}
       </p>
       <JobView job={job} />

@@ -12,6 +12,7 @@ import { JsonView } from "../../ui/json-view.js";
 import { actionsColumn, type Column, Table } from "../../ui/layout.js";
 import { Pager, usePaging } from "../../ui/pager.js";
 import { Empty, Loaded } from "../../ui/status.js";
+import { SearchFurther } from "./search-further.js";
 
 const MAX_CELL_LENGTH = 200;
 
@@ -42,15 +43,27 @@ export function QueueList<Row>(props: ListProps<Row>): VNode {
   return (
     <section class="card" aria-label={title}>
       <Loaded query={query}>
-        {({ rows }) =>
-          rows.length === 0 ? (
-            <Empty icon="queue" title={`No ${title.toLowerCase()}`}>
-              {children}
-            </Empty>
-          ) : (
-            <Table label={title} columns={columns} rows={rows} idOf={idOf} />
-          )
-        }
+        {({ rows, cursor, searchedToMs }) => (
+          <>
+            {rows.length > 0 && <Table label={title} columns={columns} rows={rows} idOf={idOf} />}
+            {rows.length === 0 && searchedToMs === undefined && (
+              <Empty
+                icon="queue"
+                title={`No ${paging.trail.length > 0 ? "more " : ""}${title.toLowerCase()}`}
+              >
+                {children}
+              </Empty>
+            )}
+            {searchedToMs !== undefined && (
+              <SearchFurther
+                key={paging.cursor}
+                page={{ rows, cursor, searchedToMs }}
+                load={load}
+                paging={paging}
+              />
+            )}
+          </>
+        )}
       </Loaded>
       <Pager paging={paging} next={query.data.value?.cursor}>
         {isWritable && (query.data.value?.rows.length ?? 0) > 0 && listActions}
@@ -63,6 +76,15 @@ export function QueueList<Row>(props: ListProps<Row>): VNode {
 function mayWrite({ keyspace, name }: OfOwner): boolean {
   const tag = name.startsWith("{") ? "" : `{${name}}`;
   return may("write", keyspace, fromText(`${name}~queue${tag}#`));
+}
+
+export function JobKey({ text }: { text: string | undefined }): VNode | null {
+  if (text === undefined) return null;
+  return (
+    <span class="cell short" title={text}>
+      {text}
+    </span>
+  );
 }
 
 export function Moment({ atMs }: { atMs: number }): VNode {

@@ -37,7 +37,7 @@ export function Schedules({ queue }: { queue: OfOwner }): VNode {
 function CancelSchedule({ queue, schedule }: { queue: OfOwner; schedule: ScheduleRow }): VNode {
   const { key } = schedule;
   const run = async (): Promise<string> => {
-    const { isDone } = await call("cancelKey", { ...queue, key });
+    const { isDone } = await call("cancelSchedule", { ...queue, key });
     return isDone ? "Cancelled the schedule" : "The schedule was already gone";
   };
   return (
@@ -45,7 +45,7 @@ function CancelSchedule({ queue, schedule }: { queue: OfOwner; schedule: Schedul
       title={`Cancel schedule ${key}`}
       verb="Cancel the schedule"
       isDestructive
-      plan={() => ({ commands: QUEUE_COMMANDS.cancel(queue, key), run })}
+      plan={() => ({ commands: QUEUE_COMMANDS.cancelSchedule(queue, key), run })}
     >
       <p>
         Jobs that it has already added remain. A program that calls <code>schedule()</code> at its

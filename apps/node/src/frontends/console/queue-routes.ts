@@ -10,8 +10,11 @@ import type { JobRow, JobText, OfOwner, Page, QueueApi } from "./stored-api.js";
 const EXISTING_QUEUE = { [Symbol.for("titan.existingQueue")]: true };
 const MAX_JOB_LENGTH = 16_384;
 const RETRY_BATCH = 100;
+/** A page with a filter by state ends once it has skipped this many jobs. */
+const MAX_SKIPPED_JOBS = 500;
 
 const id = z.string();
+const key = z.string();
 const cursor = z.string().optional();
 const state = z.enum(["due", "delayed", "retrying", "blocked", "running"]).optional();
 
@@ -29,14 +32,22 @@ function onQueue<Shape extends z.ZodRawShape, Response>(
 }
 
 export const QUEUE_ROUTES: Pick<Routes, keyof QueueApi> = {
-  listJobs: onQueue({ cursor, state, key: z.string().optional() }, async (queue, request) => {
+  listJobs: onQueue({ cursor, state, key: key.optional() }, async (queue, request) => {
     if (request.key !== undefined) {
       const job = await queue.get(request.key);
       return { rows: job === undefined ? [] : [toJobRow(job)] };
     }
-    const only = request.state && { state: request.state };
-    const jobs = queue.jobs({ ...rangeAfter(request.cursor), ...only });
-    return toPage(jobs, (job) => job.cursor, toJobRow);
+    let unfinished: Omit<Page<JobRow>, "rows"> | undefined;
+    const jobs = queue.jobs({
+      ...rangeAfter(request.cursor),
+      state: request.state,
+      onSkip: ({ skipped, cursor, dueAt }) => {
+        if (skipped >= MAX_SKIPPED_JOBS) unfinished = { cursor, searchedToMs: dueAt.getTime() };
+        return unfinished === undefined;
+      },
+    });
+    const page = await toPage(jobs, (job) => job.cursor, toJobRow);
+    return { ...page, ...unfinished };
   }),
   listSchedules: onQueue({ cursor }, (queue, request) =>
     toPage(
@@ -55,8 +66,10 @@ export const QUEUE_ROUTES: Pick<Routes, keyof QueueApi> = {
     toPage(
       queue.deadLetters(rangeAfter(request.cursor)),
       ({ id }) => id,
-      ({ id, error, attempts, failedAt, json }) => ({
+      ({ id, key, isOutdated = false, error, attempts, failedAt, json }) => ({
         id,
+        key,
+        isOutdated,
         error,
         attempts,
         failedAtMs: failedAt.getTime(),
@@ -68,10 +81,15 @@ export const QUEUE_ROUTES: Pick<Routes, keyof QueueApi> = {
   removeJob: onQueue({ id, dueAtMs: count }, async (queue, { id, dueAtMs }) => ({
     isDone: await queue.remove(id, { dueAt: new Date(dueAtMs) }),
   })),
-  cancelKey: onQueue({ key: z.string() }, async (queue, { key }) => ({
-    isDone: await queue.cancel(key),
+  cancelJob: onQueue({ key, id }, async (queue, { key, id }) => ({
+    isDone: await queue.cancelJob(key, id),
   })),
-  retryDeadLetter: onQueue({ id }, async (queue, { id }) => ({ isDone: await queue.retry(id) })),
+  cancelSchedule: onQueue({ key }, async (queue, { key }) => ({
+    isDone: await queue.cancelSchedule(key),
+  })),
+  retryDeadLetter: onQueue({ id, force: z.boolean().optional() }, async (queue, { id, force }) => ({
+    isDone: await queue.retry(id, { force }),
+  })),
   discardDeadLetter: onQueue({ id }, async (queue, { id }) => ({
     isDone: await queue.discard(id),
   })),
@@ -80,11 +98,19 @@ export const QUEUE_ROUTES: Pick<Routes, keyof QueueApi> = {
     const ids: string[] = [];
     const range = { ...rangeAfter(request.cursor), limit: RETRY_BATCH };
     for await (const letter of queue.deadLetters(range)) ids.push(letter.id);
-    const results = await Promise.all(ids.map((one) => queue.retry(one)));
-    const retried = results.filter(Boolean).length;
-    return { retried, cursor: ids.length === RETRY_BATCH ? ids.at(-1) : undefined };
+    const results = await Promise.all(ids.map((one) => queue.retry(one).catch(asOutdated)));
+    return {
+      retried: results.filter((result) => result === true).length,
+      outdated: results.filter((result) => result === "outdated").length,
+      cursor: ids.length === RETRY_BATCH ? ids.at(-1) : undefined,
+    };
   }),
 };
+
+function asOutdated(error: unknown): "outdated" {
+  if ((error as { code?: string }).code === "COLLECTION_DUPLICATE") return "outdated";
+  throw error;
+}
 
 /** One more item than a page has tells whether there is another page. */
 function rangeAfter(after: string | undefined): { limit: number; after?: string } {

@@ -89,6 +89,9 @@ export interface ScheduleRow extends JobText {
 
 export interface DeadLetterRow extends JobText {
   readonly id: string;
+  readonly key: string | undefined;
+  /** Whether its key has been used again or cancelled. Its retry then needs `force`. */
+  readonly isOutdated: boolean;
   readonly error: string;
   readonly attempts: number;
   readonly failedAtMs: number;
@@ -101,6 +104,8 @@ interface Paged {
 /** There is more if `cursor` is set. */
 export interface Page<Row> extends Paged {
   readonly rows: readonly Row[];
+  /** If a filter has ended its search before the page was full, the due time that it has reached. */
+  readonly searchedToMs?: number | undefined;
 }
 
 /** False if the subject no longer exists, or is in another state. */
@@ -139,10 +144,11 @@ export interface QueueApi {
     { due: number; delayedOrRunning: number; dead: number; oldestWaitMs: number }
   >;
   removeJob: Call<OfOwner & { id: string; dueAtMs: number }, Done>;
-  /** Cancels a schedule, or the job that has this key. */
-  cancelKey: Call<OfOwner & { key: string }, Done>;
-  retryDeadLetter: Call<OfOwner & { id: string }, Done>;
+  /** Unlike `removeJob`, this also applies to a running job. */
+  cancelJob: Call<OfOwner & { key: string; id: string }, Done>;
+  cancelSchedule: Call<OfOwner & { key: string }, Done>;
+  retryDeadLetter: Call<OfOwner & { id: string; force?: boolean | undefined }, Done>;
   discardDeadLetter: Call<OfOwner & { id: string }, Done>;
   /** Retries one batch. Repeat it with `cursor` until none is returned. */
-  retryDeadLetters: Call<OfOwner & Paged, Paged & { retried: number }>;
+  retryDeadLetters: Call<OfOwner & Paged, Paged & { retried: number; outdated: number }>;
 }
