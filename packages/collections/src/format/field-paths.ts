@@ -74,11 +74,13 @@ export class Field {
   partsIn(data: unknown): string[] {
     let values = [data];
     for (const step of this.#steps) {
-      values = values
-        .flatMap((value) =>
-          step === EACH ? this.#elementsOf(value) : [this.#childOf(value, step)],
-        )
-        .filter((value) => value !== undefined && value !== null);
+      // `flatMap` would take several times as long.
+      const children: unknown[] = [];
+      for (const value of values) {
+        for (const child of step === EACH ? this.#elementsOf(value) : [this.#childOf(value, step)])
+          if (child !== undefined && child !== null) children.push(child);
+      }
+      values = children;
     }
     if (values.length === 0 && this.includesMissing) return [NULL_PART];
     const parts = new Set(values.map((value) => this.partOf(value)));

@@ -13,6 +13,8 @@ export class KeySource {
   hasMore = true;
   /** The tail of the last key that was listed or passed. */
   reach = "";
+  /** How many keys have been listed. */
+  listed = 0;
   readonly #reverse: boolean;
   readonly #order: TailOrder;
   /** The bounds of the next probe, in the direction of the scan. The lower one is inclusive. */
@@ -57,6 +59,7 @@ export class KeySource {
     if (!passes) {
       this.#tails = this.buffered === 0 ? tails : this.#tails.slice(this.#at).concat(tails);
       this.#at = 0;
+      this.listed += count;
     }
     this.hasMore = count === limit;
     if (this.hasMore) this.continueAfter(tails.at(-1) as string);

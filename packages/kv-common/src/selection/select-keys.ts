@@ -13,6 +13,8 @@ const MOST_LISTED = 1024;
 const BUFFERED_KEYS = 8192;
 /** A seek costs about as much as listing this many keys. */
 const KEYS_PER_SEEK = 16;
+/** A listing exceeds its estimate by this factor, because a further round may cost a round trip. */
+const MARGIN = 1.25;
 
 export interface SelectOptions {
   readonly reverse: boolean;
@@ -183,13 +185,20 @@ class Selecting {
       if (horizon === undefined || !this.#leap()) return;
       // If some part had hardly any key in this round, seeking is cheaper than listing the others.
       const isSparse = lists.some(({ length }) => length < 2);
-      low = sources.filter(({ hasMore, buffered, size }) => hasMore && 2 * buffered < size);
+      low = this.#open().filter((one) => 2 * one.buffered < one.size && this.#lacking(one) > 0);
       for (const source of low) {
         const size = isSparse ? Math.max(source.size >> 1, KEYS_PER_SEEK) : 2 * source.size;
-        source.size = Math.min(size, MOST_LISTED);
+        source.size = Math.min(size, MOST_LISTED, this.#lacking(source) + KEYS_PER_SEEK);
       }
       this.#limitBuffers(sources);
     }
+  }
+
+  /** About how many more keys a source has to list, if matches stay as frequent as they were. */
+  #lacking({ listed, buffered }: KeySource): number {
+    const found = this.#skipped + this.#keys.length;
+    if (found === 0) return Number.POSITIVE_INFINITY;
+    return Math.ceil((MARGIN * this.#wanted * (listed - buffered)) / found) - buffered;
   }
 
   /** @returns false if a part has ended */

@@ -2,6 +2,7 @@
 import { type Probe, type Probed, toLatin1 } from "@titan/kv-common";
 import type { IndexCursor, KeyIndex } from "../../index/key-index.js";
 import { MAX_KEY_BYTES } from "../../index/keys/key-probe.js";
+import { type KeyWords, latin1OfWords } from "../../index/keys/key-words.js";
 import type { FrozenView } from "./scan.js";
 
 export type KeyProbeRequest = Omit<Probe, "shard">;
@@ -19,18 +20,19 @@ export function probeKeys(
 ): Probed | undefined {
   const { head, from, to, limit, passes } = probe;
   if (head.length + Math.max(from.length, to.length) > MAX_KEY_BYTES) return undefined;
-  const cursor = keydir.cursor({
-    gte: keyOfName(head + from),
-    lt: keyOfName(head + to),
-    reverse,
-    snapshot: view.snapshot,
-    time: view,
-    expected: passes ? 1 : limit,
-  });
+  const { snapshot } = view;
+  const cursor = keydir.cursor(
+    keydir.persistent === undefined
+      ? { part: probe, reverse, snapshot, time: view, expected: 1 }
+      : { gte: keyOfName(head + from), lt: keyOfName(head + to), reverse, snapshot, time: view },
+  );
   try {
-    if (!passes || cursor.pass === undefined) return walk(cursor, probe);
-    const count = cursor.pass(limit);
-    return { count, tails: count === limit ? [tailAt(cursor, head)] : [] };
+    if (cursor.pass === undefined) return walk(cursor, probe);
+    const tails: string[] = [];
+    const list = (key: KeyWords): void => void tails.push(latin1OfWords(key, head.length));
+    const count = cursor.pass(limit, passes ? undefined : list);
+    if (passes && count === limit) tails.push(tailAt(cursor, head));
+    return { count, tails };
   } finally {
     cursor.close();
   }

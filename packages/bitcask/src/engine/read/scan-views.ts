@@ -15,11 +15,17 @@ type Source = ScannedStore & {
   readonly queue: { readonly written: { readonly roundCount: number } };
 };
 
+interface TakenView {
+  readonly view: FrozenView;
+  readonly roundCount: number;
+}
+
 export class ScanViews {
   readonly #store: Source;
   /** The scans that have begun since the program last yielded. */
   #begun = 0;
-  #shared: { readonly view: FrozenView; readonly roundCount: number } | undefined;
+  #shared: TakenView | undefined;
+  #borrowed: TakenView | undefined;
 
   constructor(store: Source) {
     this.#store = store;
@@ -27,11 +33,8 @@ export class ScanViews {
 
   take(hasValues: boolean): FrozenView {
     if (++this.#begun === 1) void SETTLED.then(this.#endBurst);
-    const shared = this.#shared;
+    if (this.#shared && this.#isCurrent(this.#shared)) return this.#shared.view.share();
     const { roundCount } = this.#store.queue.written;
-    const isSame =
-      shared?.roundCount === roundCount && shared.view.now() === this.#store.time.now();
-    if (isSame && shared.view.snapshot.isOpen) return shared.view.share();
     const view = new FrozenView(this.#store);
     view.snapshot.markAsScan();
     if (this.#begun > UNSHARED_VIEWS) this.#shared = { view, roundCount };
@@ -39,7 +42,24 @@ export class ScanViews {
     return view;
   }
 
+  /** A view for a synchronous read of keys, which must not release it. A burst of them shares one. */
+  borrow(): FrozenView {
+    if (this.#borrowed && this.#isCurrent(this.#borrowed)) return this.#borrowed.view;
+    const view = this.take(false);
+    this.#borrowed?.view.release();
+    this.#borrowed = { view, roundCount: this.#store.queue.written.roundCount };
+    return view;
+  }
+
+  #isCurrent({ view, roundCount }: TakenView): boolean {
+    const { queue, time } = this.#store;
+    const isSame = roundCount === queue.written.roundCount && view.now() === time.now();
+    return isSame && view.snapshot.isOpen;
+  }
+
   readonly #endBurst = (): void => {
+    this.#borrowed?.view.release();
+    this.#borrowed = undefined;
     this.#begun = 0;
     this.#shared = undefined;
   };

@@ -19,6 +19,7 @@ import { compareKeyWords, type KeyWords, prefixOf, shortestBetween } from "../ke
 import type { MemoryBudget } from "../tables/memory-budget.js";
 import type { TableReader, TableWriter } from "../tables/table-image.js";
 import { createLeaf, LEAF_RECORDS, type Leaf, LeafDivision, PARTS } from "./leaf.js";
+import { SAMPLE_GAP, SampleCache } from "./leaf-samples.js";
 import { LeafSort } from "./leaf-sort.js";
 import { sweepDead } from "./record-batch.js";
 import type { RecordTable } from "./record-table.js";
@@ -40,6 +41,7 @@ export class KeyOrder {
   readonly #leaves: Leaf[];
   readonly #sorter: LeafSort;
   readonly #division: LeafDivision;
+  readonly #samples: SampleCache;
   readonly #records: RecordTable;
   readonly #budget: MemoryBudget;
   /** Records that are in no leaf yet. `#places` receives the leaves that they belong to. */
@@ -54,6 +56,7 @@ export class KeyOrder {
     this.#budget = budget;
     this.#sorter = new LeafSort(records);
     this.#division = new LeafDivision(records);
+    this.#samples = new SampleCache(this, records);
     this.#leaves = [createLeaf(budget)];
   }
 
@@ -139,13 +142,25 @@ export class KeyOrder {
     return leaf;
   }
 
-  /** First index in a leaf's sorted part whose key is not before `key` (after it, when `after`). */
-  position(leaf: Leaf, key: KeyWords, after: boolean): number {
+  /**
+   * First index in a leaf's sorted part whose key is not before `key` (after it, when `after`).
+   * @param key must be in the leaf's range
+   */
+  position(leafIndex: number, key: KeyWords, after: boolean): number {
+    const leaf = this.#leaves[leafIndex] as Leaf;
+    const samples = this.#samples.of(leaf, leafIndex);
+    const { ids } = leaf;
     let low = 0;
     let high = leaf.sorted;
     while (low < high) {
-      const middle = (low + high) >>> 1;
-      const order = this.#records.compareTo(leaf.ids[middle] as number, key);
+      const half = (low + high) >>> 1;
+      const sampled = half & -SAMPLE_GAP;
+      const hasSample = samples !== undefined && sampled >= low;
+      const middle = hasSample ? sampled : half;
+      const id = ids[middle] as number;
+      const order = hasSample
+        ? samples.compareTo(id, middle, key)
+        : this.#records.compareTo(id, key);
       if (order < 0 || (after && order === 0)) low = middle + 1;
       else high = middle;
     }

@@ -27,6 +27,11 @@ export class SparseColumn {
     this.#budget = budget;
   }
 
+  /** If this is true, all rows are 0. */
+  get isEmpty(): boolean {
+    return this.#blockCount === 0;
+  }
+
   /** The row's value, 0 when it was never set. */
   get(row: number): number {
     const block = this.#blocks[row >>> CHUNK_BITS];
