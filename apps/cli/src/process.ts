@@ -30,9 +30,14 @@ async function openClient(
   hasUsedClient = true;
   const { TitanClient, optionsFromEnv } = await import("@titan/client");
   try {
-    // A person is waiting, so a server that is down is reported after a few tries.
-    const retry =
-      waitsFor === "server" ? {} : { maxAttempts: 4, countsRateLimited: waitsFor !== "rate-limit" };
+    // A person is waiting, so a server that is down is reported after a few tries. A write that may
+    // have been applied gets all its time, since only a retry can return the entries of a take.
+    const few = {
+      maxAttempts: 4,
+      countsRateLimited: waitsFor !== "rate-limit",
+      limitsUnknown: false,
+    };
+    const retry = waitsFor === "server" ? {} : few;
     return new TitanClient({
       ...optionsFromEnv(credentials),
       endpoints,

@@ -18,6 +18,23 @@ test.each([
   expect(await client.get("k").catch((error) => error.reason)).toBe(row.result);
 });
 
+test.each([
+  { outcome: "unknown", limitsUnknown: false, result: 1 },
+  { outcome: "unknown", limitsUnknown: undefined, result: "unknown" },
+  { outcome: "not-applied", limitsUnknown: false, result: "not-applied" },
+] as const)("a write with two tries that fails once, and is then refused: %j", async (row) => {
+  await using server = createTestServer();
+  const retry = { maxAttempts: 2, limitsUnknown: row.limitsUnknown };
+  const client = server.client({ retry, timeoutMs: 60_000 });
+  server.failNext({ method: "increment", outcome: row.outcome });
+  server.failNext({ method: "increment", reason: "OVERLOADED", times: 3 });
+  const result = client.increment("n").then(
+    ({ value }) => value,
+    (error) => error.outcome,
+  );
+  expect(await result).toBe(row.result);
+});
+
 // The type check verifies this test.
 test("all fields of RetryOptions are numbers, as in 0.6.0", () => {
   expectTypeOf<RetryOptions[keyof RetryOptions]>().toEqualTypeOf<number | undefined>();

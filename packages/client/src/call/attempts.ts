@@ -63,6 +63,7 @@ export interface CallContext {
   readonly retry: {
     readonly maxAttempts: number;
     readonly countsRateLimited?: boolean | undefined;
+    readonly limitsUnknown?: boolean | undefined;
     readonly baseMs: number;
     readonly maxMs: number;
   };
@@ -133,8 +134,10 @@ export class Attempts {
   }
 
   get #maxAttempts(): number {
-    const { maxAttempts } = this.#context.retry;
-    return Math.min(maxAttempts + this.#uncounted, this.#destination.maxAttempts ?? Infinity);
+    const { maxAttempts, limitsUnknown = true } = this.#context.retry;
+    const isInDoubt = this.mayOverlap && (this.#uncertain || this.#copies > 0);
+    const limit = isInDoubt && !limitsUnknown ? Infinity : maxAttempts + this.#uncounted;
+    return Math.min(limit, this.#destination.maxAttempts ?? Infinity);
   }
 
   /** Chooses where the next try goes and counts it, so the caller must then send it. */
