@@ -120,7 +120,7 @@ export async function readPage(
 
 /**
  * Counts the first keys of an ascending range in the index, and returns only the last one as an entry.
- * No key of the range may be due to expire.
+ * The index must list only live keys of the range.
  * @returns undefined if the index cannot answer at once
  */
 export function countPage(
