@@ -32,8 +32,8 @@ export { guardListener, guardRejection, warnOfFailure } from "./listeners.js";
 export {
   enclosingAttempts,
   endOfCallback,
+  isCallOfLiveFunction,
   isInsideCallback,
-  isInsideLiveFunction,
   LIVE_GUARD,
   markAsLive,
   outsideTransactions,

@@ -32,6 +32,7 @@ const ancestors: Storage = new AsyncLocalStorage<readonly Run[]>();
 const ancestorsOf = ancestors.resume && new WeakMap<object, readonly Run[]>();
 let runs = 0;
 let liveRuns = 0;
+let doubtfulCalls = 0;
 
 /**
  * Runs a callback of `owner`, and closes its attempt in the first microtask after its end. A
@@ -109,21 +110,39 @@ export function markAsLive(attempt: object): void {
   liveRuns += 1;
 }
 
-/** @param owner the store or client whose live functions count. Without it, those of any do. */
-export function isInsideLiveFunction(owner?: object): boolean {
+/**
+ * Whether a call that begins now belongs to a live function. If the runtime cannot tell, the answer
+ * is false, and the call is counted as *doubtful*.
+ * @param owner the store or client whose live functions count. Without it, those of any do.
+ */
+export function isCallOfLiveFunction(owner?: object): boolean {
   if (liveRuns === 0) return false;
+  if (isContextLost()) doubtfulCalls += 1;
+  return isInsideLiveFunction(owner);
+}
+
+function isContextLost(): boolean {
+  return ancestors.resume !== undefined && ancestors.getStore() === undefined;
+}
+
+function isInsideLiveFunction(owner?: object): boolean {
   const isLive = (run: Run): boolean =>
     run.isLive === true && run.owner !== undefined && run.owner === (owner ?? run.owner);
   return ancestors.getStore()?.some(isLive) === true;
 }
 
+function outsideLiveFunctions<T>(work: () => T): T {
+  const mayBeInside = liveRuns > 0 && (isContextLost() || isInsideLiveFunction());
+  return mayBeInside ? outsideTransactions(work) : work();
+}
+
 /** Lets collections, which bundle no asynchronous context of their own, use this one. */
 export const LIVE_GUARD: {
-  readonly isExact: boolean;
-  readonly isInside: () => boolean;
+  readonly isOwnCall: () => boolean;
+  readonly doubtfulCalls: () => number;
   readonly outside: <T>(work: () => T) => T;
 } = {
-  isExact: ancestors.resume === undefined,
-  isInside: isInsideLiveFunction,
-  outside: outsideTransactions,
+  isOwnCall: isCallOfLiveFunction,
+  doubtfulCalls: () => doubtfulCalls,
+  outside: outsideLiveFunctions,
 };

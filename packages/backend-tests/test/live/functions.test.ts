@@ -1,7 +1,9 @@
 /** What a live function does alike on every backend. */
 import { classifyError } from "@titan/bitcask";
+import type * as Fetch from "@titan/client/fetch";
 import { live, openCollection, type Reader } from "@titan/collections";
-import { beforeAll, describe, expect, test } from "vitest";
+import { TestCluster } from "@titan/node/testing";
+import { beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { BACKENDS, type Db } from "../backends.js";
 
 const ESCAPED = /a live function can(not| only)/;
@@ -103,4 +105,54 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
       "aborted",
     );
   });
+});
+
+/** Loads a second copy of the fetch client, which finds no `AsyncLocalStorage`, as in a browser. */
+async function browserClient(): Promise<Db> {
+  const timeoutMs = 120_000;
+  const options = { apiAddr: "127.0.0.1:0", requestTimeout: timeoutMs, waitTimeoutMs: timeoutMs };
+  const cluster = await TestCluster.start({ nodes: 1, ...options });
+  onTestFinished(() => cluster.shutdown());
+  const real = process.getBuiltinModule.bind(process);
+  const hidden = vi
+    .spyOn(process, "getBuiltinModule")
+    .mockImplementation((name: string) => (name === "async_hooks" ? undefined : real(name)));
+  const copy = `${import.meta.resolve("@titan/client/fetch")}?browser`;
+  const { TitanClient } = (await import(copy)) as typeof Fetch;
+  hidden.mockRestore();
+  const client = new TitanClient({ url: `http://${cluster.node("n1").apiAddress}`, timeoutMs });
+  onTestFinished(() => client.close());
+  return client as Db;
+}
+
+test("in a browser, a function that reads past in(tx) after an await does not go stale", async () => {
+  const db = await browserClient();
+  const [own, other] = [
+    await openCollection(db, "own", { key: "id" }),
+    await openCollection(db, "other", { key: "id" }),
+  ];
+  const escapes = [
+    () => db.get("flag"),
+    () => db.transaction((tx) => tx.get("flag")),
+    async () => (await db.values({ prefix: "flag" }).next()).value as unknown,
+    async () => (await other.get(1))?.["flag"],
+  ];
+  const write = (flag: string) => Promise.all([db.put("flag", flag), other.put({ id: 1, flag })]);
+  for (const escape of escapes) {
+    await write("off");
+    await expect(live(db, escape).next(), String(escape)).rejects.toThrow(ESCAPED);
+    let runs = 0;
+    await using view = live(db, async (tx) => {
+      await own.in(tx).get(1);
+      const flag = await escape();
+      runs += 1;
+      return flag;
+    });
+    expect((await view.next()).value).toBe("off");
+    const next = view.next();
+    // The second run is due to the new watch, and would show the write by itself.
+    await expect.poll(() => runs, { timeout: 60_000 }).toBeGreaterThan(1);
+    await write("on");
+    expect((await next).value, String(escape)).toBe("on");
+  }
 });

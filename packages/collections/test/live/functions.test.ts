@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { Bitcask } from "@titan/bitcask";
-import { FOLLOW, type Following } from "@titan/kv-common";
+import { FOLLOW, type Following, type LiveGuard } from "@titan/kv-common";
 import { expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
 import {
@@ -78,6 +78,64 @@ test("an equal value is dropped, even if its reader has changed the one before",
   expect((await next).value.names.get(1)).toEqual(new Set(["bob"]));
 });
 
+/** Users who all refer to each other, so that the number of paths among them is huge. */
+function friends(name: string): unknown {
+  const users = Array.from({ length: 30 }, () => ({ name, friends: [] as unknown[] }));
+  for (const user of users) user.friends = users.filter((other) => other !== user);
+  return users;
+}
+
+function ladder(name: string): unknown {
+  let top: unknown = name;
+  for (let level = 0; level < 100; level++) top = [top, top];
+  return top;
+}
+
+test.for<[string, (name: string) => unknown]>([
+  ["the order of keys", (name) => (name === "ada" ? { a: 1, b: 2 } : { b: 2, a: 1 })],
+  ["a field of an array", (name) => Object.assign([1], { name })],
+  ["a field under a symbol", (name) => ({ [Symbol.for("name")]: name })],
+  ["the kind of a container", (name) => (name === "ada" ? new Set() : new Map())],
+  ["records with cycles", friends],
+  ["deeply shared objects", ladder],
+])("a change of %s is delivered, and an equal value is not", async ([, make]) => {
+  const { db } = await openObserved();
+  const orders = await openOrders(db);
+  await orders.put({ id: 1, customer: "ada" });
+  const values = follow(live(db, async (tx) => make((await orders.in(tx).get(1))!.customer)));
+  await turns(50);
+  await orders.patch(1, { total: 1 });
+  await turns(50);
+  expect(values.length).toBe(1);
+  await orders.patch(1, { customer: "bob" });
+  await turns(50);
+  expect(values.length).toBe(2);
+});
+
+test("a read that the function does not await is followed or fails", async () => {
+  const { db } = await openObserved();
+  const orders = await openOrders(db);
+  // Each further microtask moves the end of the function across another step of the read.
+  for (let id = 0; id < 40; id++) {
+    await using view = live(db, async (tx) => {
+      const count = orders
+        .in(tx)
+        .count()
+        .catch(() => "failed");
+      for (let step = 0; step < id; step++) await Promise.resolve();
+      return { count };
+    });
+    let shown: unknown;
+    void (async () => {
+      for await (const { count } of view) shown = await count;
+    })().catch(() => (shown = "failed"));
+    await turns(30);
+    await orders.put({ id, customer: "ada" });
+    await turns(30);
+    expect([id + 1, "failed"]).toContain(shown);
+  }
+});
+
 test("each view runs the function in its own async context", async () => {
   const { db } = await openObserved();
   const orders = await openOrders(db);
@@ -114,9 +172,14 @@ test("a collection of another store is refused, with or without in(tx)", async (
   await expect(live(db, () => orders.get(1)).next()).rejects.toThrow("only through in(tx)");
 });
 
-test("without an async context, a call that may have escaped is followed", async () => {
-  const { db } = await openObserved();
-  const guard = { isExact: false, isInside: () => false, outside: <T>(work: () => T) => work() };
+test("without an async context, a run beside a direct call is repeated until none is", async () => {
+  const { db, pass } = await openObserved();
+  let doubtfulCalls = 0;
+  const guard: LiveGuard = {
+    isOwnCall: () => false,
+    doubtfulCalls: () => doubtfulCalls,
+    outside: (work) => work(),
+  };
   const following: Following = { [FOLLOW]: () => ({ guard, onlyPrefix: undefined }) };
   const transaction: typeof db.transaction = (work, options) =>
     db.transaction((tx) => work({ ...tx, ...following }), options);
@@ -127,12 +190,23 @@ test("without an async context, a call that may have escaped is followed", async
       return typeof member === "function" ? member.bind(db) : member;
     },
   });
-  const orders = await openOrders(db);
-  const totals = follow(live(inBrowser, async () => (await orders.get(1))?.total));
-  await turns(50);
-  await orders.put({ id: 1, customer: "ada", total: 5 });
-  await turns(50);
-  expect(totals).toEqual([undefined, 5]);
+  let [runs, isEscaping, flag] = [0, true, "off"];
+  const flags = follow(
+    live(inBrowser, () => {
+      runs += 1;
+      if (isEscaping) doubtfulCalls += 1;
+      return flag;
+    }),
+  );
+  await pass(3);
+  flag = "on";
+  await pass(3);
+  expect(flags).toEqual(["off", "on"]);
+  isEscaping = false;
+  await pass(3);
+  const before = runs;
+  await pass(5);
+  expect(runs).toBe(before);
 });
 
 test("a record of an older version gets its generated value once, outside the snapshot", async () => {

@@ -11,9 +11,9 @@ import {
   enclosingAttempts,
   endOfCallback,
   isAbortSignal,
+  isCallOfLiveFunction,
   isError,
   isInsideCallback,
-  isInsideLiveFunction,
 } from "@titan/platform";
 import type { Key, TransactionCallback, TransactionOptions } from "../api/transaction.js";
 import { checkPositive, TRANSACTION_OPTIONS } from "../calls/call-options.js";
@@ -182,8 +182,8 @@ export class TransactionRunner {
     }
     const { independent = false } = options;
     if (typeof independent !== "boolean") throw new TypeError("independent must be true or false");
+    if (!independent) this.refuseInLiveFunction();
     if (!independent && isInsideCallback(this.#writers.owner)) {
-      this.refuseInLiveFunction();
       const message =
         "transactions cannot be nested; pass tx to the inner function, " +
         "or call it after the outer transaction. " +
@@ -202,7 +202,7 @@ export class TransactionRunner {
 
   /** Refuses a call that a live function makes past its `tx`, since its value would go stale. */
   refuseInLiveFunction(): void {
-    if (!isInsideLiveFunction(this.#writers.owner)) return;
+    if (!isCallOfLiveFunction(this.#writers.owner)) return;
     const message = "a live function can only read collections, and only through in(tx)";
     throw this.#writers.error("TRANSACTION_MISUSED", message);
   }

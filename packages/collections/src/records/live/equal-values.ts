@@ -17,26 +17,50 @@ export function isSameValue(a: unknown, b: unknown, depth: number = 0): boolean 
   return names.every((name) => Object.hasOwn(b, name) && isSameValue(a[name], b[name], depth + 1));
 }
 
-/** Marks the copy of a built-in object, which no plain value can then equal. */
-const BUILT_IN = Symbol("built-in");
+/** These begin an object in a list of contents, so that no other value can be mistaken for one. */
+const OBJECT = Symbol("object");
+const REPEATED = Symbol("repeated");
+/** Getters can make a value endless, so one with more parts than this equals nothing. */
+const MAX_PARTS = 2_000_000;
 
 /**
- * Copies a value for {@link isSameValue}, because its reader may change it. Maps, sets and the
- * values of `Temporal` become arrays. A cycle or an instance of another class equals nothing.
+ * Lists all that a function's value holds, in order, because its reader may change it. Each object
+ * is visited once, however many others refer to it.
+ * @returns undefined if the value equals nothing, as when it has an instance of an unknown class
  */
-export function comparable(value: unknown, ancestors: object[] = []): unknown {
-  if (isDate(value)) return new Date(value);
-  if (typeof value !== "object" || value === null) return value;
-  if (ancestors.includes(value) || ancestors.length === MAX_DEPTH) return Symbol("unequal");
-  const path = [...ancestors, value];
-  const copy = (one: unknown): unknown => comparable(one, path);
-  if (Array.isArray(value)) return value.map(copy);
-  if (isPlain(value))
-    return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, copy(one)]));
+export function contentsOf(value: unknown): unknown[] | undefined {
+  const contents: unknown[] = [];
+  const numbers = new Map<object, number>();
+  const queue = [value];
+  for (const one of queue) {
+    if (typeof one !== "object" || one === null) contents.push(one);
+    else if (numbers.has(one)) contents.push(REPEATED, numbers.get(one));
+    else {
+      const parts = partsOf(one);
+      if (parts === undefined || queue.length + parts.length > MAX_PARTS) return undefined;
+      numbers.set(one, numbers.size);
+      contents.push(OBJECT, parts.length);
+      for (const part of parts) queue.push(part);
+    }
+  }
+  return contents;
+}
+
+export function isSameContents(a: unknown[] | undefined, b: unknown[] | undefined): boolean {
+  return a !== undefined && a.length === b?.length && a.every((one, at) => Object.is(one, b[at]));
+}
+
+/** The kind of an object, followed by what it holds. */
+function partsOf(value: object): unknown[] | undefined {
+  if (isDate(value)) return ["Date", value.getTime()];
+  if (isPlain(value)) {
+    const parts: unknown[] = [Array.isArray(value) ? "Array" : "Object"];
+    for (const name of Reflect.ownKeys(value)) parts.push(name, Reflect.get(value, name));
+    return parts;
+  }
   const tag = String(Reflect.get(value, Symbol.toStringTag));
-  if (tag === "Map" || tag === "Set")
-    return [BUILT_IN, tag, Array.from(value as Iterable<unknown>, copy)];
-  return tag.startsWith("Temporal.") ? [BUILT_IN, tag, JSON.stringify(value)] : Symbol("unequal");
+  if (tag === "Map" || tag === "Set") return [tag, ...(value as Iterable<unknown>)];
+  return tag.startsWith("Temporal.") ? [tag, JSON.stringify(value)] : undefined;
 }
 
 function isPlain(value: unknown): value is Record<string, unknown> {

@@ -1,8 +1,8 @@
 /** One run of a live function on a snapshot: its `tx`, and the scope that `in(tx)` gives a collection. */
-import { FOLLOW, type Following } from "@titan/kv-common";
+import { FOLLOW, type Following, type LiveGuard } from "@titan/kv-common";
 import type { Reader } from "../../model/api.js";
 import type { Context, Site, TextTransaction } from "../context/context.js";
-import { guardRun } from "../context/escapes.js";
+import { useGuard } from "../context/escapes.js";
 import { identityOf } from "../context/origin.js";
 import { fetcherOf, listRange, type Scope } from "../context/scopes.js";
 import { NotedReads } from "./noted-reads.js";
@@ -30,9 +30,8 @@ export class LiveRun {
   readonly #reads: Reads;
   readonly #noted: NotedReads;
   readonly #onlyPrefix: string;
-  readonly #stopGuarding: () => void;
+  readonly #guard: LiveGuard;
   readonly #scopes = new Map<Context, Scope>();
-  readonly #suspects = new Set<Context>();
   #hasEnded = false;
 
   /** It must be created within the callback of the snapshot's transaction. */
@@ -46,28 +45,28 @@ export class LiveRun {
     this.#reads = reads;
     this.#noted = new NotedReads(snapshot, reads);
     this.#onlyPrefix = following.onlyPrefix ?? "";
-    this.#stopGuarding = guardRun(following.guard, (context) => this.#suspects.add(context));
+    this.#guard = following.guard;
+    useGuard(following.guard);
   }
 
   async call<V>(read: (tx: Reader) => V | PromiseLike<V>): Promise<V> {
     const methods = Object.fromEntries(TX_METHODS.map((name) => [name, refuse]));
     const tx = { ...methods, view: refuse, [SCOPE]: (context: Context) => this.#scopeOf(context) };
+    const doubtfulCalls = this.#guard.doubtfulCalls();
     try {
       return await read(tx);
     } finally {
-      this.end();
+      if (this.#guard.doubtfulCalls() > doubtfulCalls) this.#reads.mayBeIncomplete = true;
     }
   }
 
-  /** Completes the notes. A function that has timed out may still be running. */
+  /**
+   * Completes the notes, once the transaction has ended and no read can succeed any more. A function
+   * that has timed out may still be running.
+   */
   end(): void {
-    if (this.#hasEnded) return;
     this.#hasEnded = true;
-    this.#stopGuarding();
     this.#noted.end();
-    // Such a call may have been the function's own, so any change of its collection may matter.
-    for (const context of this.#suspects)
-      if (this.#isOwn(context)) this.#reads.addCollection(context, true);
   }
 
   #isOwn(context: Context): boolean {
