@@ -44,6 +44,8 @@ test("wrong uses neither compile nor run", async () => {
     () => by.alias.list({ prefix: [allOf(["a"])] }),
     // @ts-expect-error: not a bound
     () => by.author.list({ gte: anyOf([1]) }),
+    // @ts-expect-error: a lookup has one value
+    () => by.alias.get(anyOf(["a"])),
     // @ts-expect-error: another type
     () => by.author.list({ prefix: [anyOf([1, "2"])] }),
     // @ts-expect-error: a string is no list of values

@@ -44,6 +44,7 @@ test("a user may merge, skip and count only the ranges that are granted", async 
     "posts#r",
     `${index}#n:a0`,
     `${index}#n:a1`,
+    `${index}#n:a5`,
   ];
   await admin.access.grantRole(
     "two",
@@ -60,6 +61,13 @@ test("a user may merge, skip and count only the ranges that are granted", async 
   const posts = await openPosts(db as Db);
   const granted = { prefix: [anyOf([0, 1])] } as const;
   const wider = { prefix: [anyOf([0, 2])] } as const;
+  // An empty result is checked for a wrong type, which must not need further permissions.
+  for (const query of [
+    { prefix: [5] },
+    { prefix: [anyOf([5])] },
+    { prefix: [0], offset: 9 },
+  ] as const)
+    expect((await posts.by.author.list(query)).items).toEqual([]);
   expect(idsOf(await posts.by.author.list({ ...granted, offset: 1 }))).toEqual([1, 3, 4, 6, 7]);
   expect(await posts.by.author.count(granted)).toBe(6);
   expect(

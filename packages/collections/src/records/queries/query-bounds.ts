@@ -7,7 +7,7 @@
  * for numbers. The keys that the query has matched (its *positions*; see `plans/query-plan.ts`)
  * usually show the field's type, so most checks need no extra read.
  */
-import { storedKindsAt } from "@titan/kv-common";
+import { classifyError, storedKindsAt, type TransactionRange } from "@titan/kv-common";
 import { stepsOf } from "../../format/defaults.js";
 import type { Field } from "../../format/field-paths.js";
 import {
@@ -18,6 +18,7 @@ import {
   SEPARATOR,
 } from "../../format/key-values.js";
 import { CollectionError, show } from "../../model/errors.js";
+import type { Listed } from "../context/scopes.js";
 import { planAt, split } from "../plans/merged-plans.js";
 import { isInRange, isWithin, type Querying, type QueryPlan, typeAt } from "../plans/query-plan.js";
 import { coerced, coercionOf, probe } from "../writes/coerced-keys.js";
@@ -91,7 +92,7 @@ async function checkMerged(
   positions: readonly (string | undefined)[],
   isDeletion: boolean,
 ): Promise<void> {
-  const { context, scope, target } = querying;
+  const { context, target } = querying;
   const { bases, match } = plan.merge as NonNullable<QueryPlan["merge"]>;
   const field = plan.bounds.length > 0 ? target.fields[plan.values.length] : undefined;
   const matched = positions.flatMap((one) =>
@@ -107,7 +108,7 @@ async function checkMerged(
     plan.options,
   );
   const mayMisreadDates = needsMatch(plan) || (isDeletion && plan.type === "#s:");
-  let hasEntries = positions[0] !== undefined;
+  let first: Promise<Listed[] | undefined> | undefined;
   for (const [base, values] of bases) {
     const hasOtherForm =
       coerce(values) !== undefined ||
@@ -115,15 +116,18 @@ async function checkMerged(
     const hasDoubtfulBound =
       field !== undefined && (mayMisreadDates || !typesOf(field).has(plan.type));
     if (!hasOtherForm && !hasDoubtfulBound) continue;
+    // An empty index, or one that is granted only in part, would cost a futile read for each range.
     const all = { prefix: startOf(querying, plan) + SEPARATOR, limit: 1 };
-    hasEntries ||= (await scope.scan(all, plan.options, true)).length > 0;
-    if (!hasEntries) return;
+    if (hasOtherForm || positions[0] === undefined) first ??= scanIfGranted(querying, all, plan);
+    const entries = await first;
+    if (entries?.length === 0) return;
     const single = planAt(plan, base);
     const own = matched.filter((one) => one.base === base).map(({ position }) => position);
     // A value is not missed if `anyOf` also has its stored form.
     const isMissed = async (other: string): Promise<boolean> =>
       (match === "all" || !bases.has(other)) && !(await hasEntry(querying, single));
-    if (hasOtherForm && own.length === 0) await checkPrefix(querying, single, isMissed);
+    if (hasOtherForm && own.length === 0 && entries !== undefined)
+      await checkPrefix(querying, single, isMissed);
     if (hasDoubtfulBound) await checkRange(querying, single, own, isDeletion);
   }
 }
@@ -357,10 +361,11 @@ async function findPart(
   type: string,
   at: number = plan.values.length,
 ): Promise<string> {
-  const { base, options } = plan;
-  const [{ scope }, start] = [querying, startOf(querying, plan)];
+  const { base } = plan;
+  const start = startOf(querying, plan);
   const partsAt = async (prefix: string, limit: number): Promise<string[]> => {
-    const found = await scope.scan({ prefix: start + prefix, reverse: true, limit }, options, true);
+    const range = { prefix: start + prefix, reverse: true, limit };
+    const found = (await scanIfGranted(querying, range, plan)) ?? [];
     return found.map(({ key }) => SEPARATOR + key.slice(start.length).split(SEPARATOR)[at + 1]);
   };
   const [last = ""] = await partsAt(base + SEPARATOR, 1);
@@ -368,4 +373,23 @@ async function findPart(
   const [own] = await partsAt(base + type, 1);
   if (own !== undefined || base === "") return own ?? last;
   return (await partsAt(SEPARATOR, SAMPLE)).find((part) => part.startsWith(type)) ?? last;
+}
+
+/**
+ * Looks beyond the query's own range. A program may be allowed to read only that range, which must
+ * not fail a query that has merely found nothing.
+ * @returns undefined if the read is denied
+ */
+async function scanIfGranted(
+  { scope }: Querying,
+  range: TransactionRange,
+  { options }: QueryPlan,
+): Promise<Listed[] | undefined> {
+  try {
+    return await scope.scan(range, options, true);
+  } catch (error) {
+    // A denied read has already failed the caller's transaction.
+    if (scope.isShared || classifyError(error).kind !== "denied") throw error;
+    return undefined;
+  }
 }
