@@ -47,6 +47,8 @@ export interface RequestScope {
   readonly stream?: Reservation | undefined;
   /** Whether only the first page of a scan is read. With large values, the scan may yield none. */
   readonly isOnePage?: boolean | undefined;
+  /** Counts work as further calls for the rate limits, whether or not the call succeeds. */
+  readonly charge?: ((calls: number) => void) | undefined;
 }
 
 /** The time that a request has for all its attempts together. */

@@ -47,6 +47,11 @@ export class ProbeSlices {
     return isOver ? this.#pause() : undefined;
   }
 
+  /** As `spend`, before a step that may take most of a slice. */
+  makeRoom(): Promise<void> | undefined {
+    return this.#clock.monotonicMs() - this.#startMs >= SLICE.ms / 4 ? this.#pause() : undefined;
+  }
+
   async #pause(): Promise<void> {
     await sleep(this.#clock, 0);
     checkScope(this.#deadline.scope());

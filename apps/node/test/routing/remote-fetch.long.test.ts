@@ -159,6 +159,32 @@ test.each(["here", "spread"] as const)(
   },
 );
 
+test.each(["here", "spread"] as const)(
+  "a selection %s is declined after a failure of the cluster, but not after a defect",
+  async (place) => {
+    const { read, replicas } = await open(place);
+    const failWith = (error: Error, request = selecting(1)) => {
+      vi.spyOn(replicas[3]!.rows, "probed").mockImplementation(() => {
+        throw error;
+      });
+      return settled(read(request));
+    };
+    expect(await failWith(new KvError({ code: "NOT_SERVING", message: "stop" }))).toBe("declined");
+    for (const defect of [new TypeError("bug"), new KvError({ code: "INTERNAL", message: "bug" })])
+      await expect(failWith(defect)).rejects.toBe(defect);
+  },
+);
+
+test("the work of a selection includes a round that has failed", async () => {
+  const { read, onCall } = await open("spread");
+  onCall.mockImplementation((to) => {
+    if (to === 3) throw new KvError({ code: "TIMED_OUT", message: "late" });
+  });
+  const request = selecting(1);
+  expect(await settled(read(request))).toBe("declined");
+  expect(request.selection?.work).toBeGreaterThan(0);
+});
+
 test("a peer sends few large values, and the limits of a response and of memory apply", async () => {
   const { read, write, sent } = await open("elsewhere", 100_000);
   const large = "x".repeat(70_000);

@@ -38,12 +38,9 @@ export interface UnaryCall<Request, Response> extends CallRules<NoInfer<Request>
   readonly responseBytes: ResponseSize<NoInfer<Request>, NoInfer<Response>>;
   /** Whether a request mostly waits. It then does not count as work in flight, so `serve` must bound it. */
   readonly isPoll?: (request: NoInfer<Request>) => boolean;
+  /** Whether the work of a request may count as further calls. Its scope then has `charge`. */
+  readonly isMetered?: (request: NoInfer<Request>) => boolean;
   readonly serve: (request: Request, scope: RequestScope) => Promise<Response>;
-}
-
-/** A response whose work counts as further calls for rate limits. The field is not sent. */
-export interface Charged {
-  readonly extraCalls?: number;
 }
 
 /** A call with a stream of responses. */

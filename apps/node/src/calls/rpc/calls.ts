@@ -12,7 +12,7 @@ import { type RequestScope, timedOut } from "../../model/request-scope.js";
 import { endOf } from "../../model/waiting.js";
 import { type Admission, clientOf } from "./admission.js";
 import { timeoutWithin } from "./call-deadline.js";
-import type { AnyRules, CallRules, Charged, StreamCall, UnaryCall } from "./call-definition.js";
+import type { AnyRules, CallRules, StreamCall, UnaryCall } from "./call-definition.js";
 import { type CallMonitor, withTrace } from "./call-monitor.js";
 import { PutRuns } from "./put-runs.js";
 import type { RecentCalls } from "./recent-calls.js";
@@ -413,9 +413,8 @@ export class Calls {
         const delay =
           work.kind === "write" && bytes ? this.#admission.memory?.pace(bytes) : undefined;
         if (delay !== undefined) await delay;
+        if (work.isMetered?.(request) === true) given = this.#withMeter(given, client, request);
         const answer = await this.#serve(work, request, withTrace(given, call));
-        const extraCalls = (answer as Charged | undefined)?.extraCalls ?? 0;
-        if (extraCalls > 0) this.#admission.charge(client, request, extraCalls);
         call?.end();
         recent?.record(startMs, false);
         return { type: "answer", answer };
@@ -427,6 +426,10 @@ export class Calls {
       recent?.record(startMs, true);
       return { type: "failure", failure: this.#errors.describe(error, work.kind) };
     }
+  }
+
+  #withMeter<Given>(given: Given, client: string, request: unknown): Given {
+    return { ...given, charge: (calls: number) => this.#admission.charge(client, request, calls) };
   }
 
   /** Starts at once unless the answer must be reserved first, and waits if memory runs out. */

@@ -74,7 +74,7 @@ export function selectInSnapshot(
           ),
       };
     });
-    return select(query, groups, MAX_WORK);
+    return select(query, groups, slices, MAX_WORK);
   });
 }
 

@@ -67,7 +67,10 @@ class StandbyCaller implements Caller {
         return call.serve(request, scope);
       // Remove the write ID, or a repeated read would get its first result again.
       const read = (left: RequestScope) =>
-        call.serve({ ...(request as object), writeId: undefined }, left);
+        call.serve(
+          { ...(request as object), writeId: undefined },
+          { ...left, charge: scope.charge },
+        );
       return rule === "snapshot"
         ? snapshotBetweenDeltas(parts, scope, read as (left: RequestScope) => Promise<Opened>)
         : readBetweenDeltas(parts, scope, read);

@@ -6,8 +6,10 @@
 import { Buffer } from "node:buffer";
 import type { KeySpan } from "@titan/kv-common";
 import type { ScanAndFetch } from "../../model/kv/commit.js";
+import { toKvError } from "../../model/kv/engine-failure.js";
 import { MAX_KEY_BYTES } from "../../model/kv/limits.js";
 import type { ShardLayout } from "../../model/map/shard-layout.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import type { ShardRange } from "../../shard/shard-replica.js";
 import { toKeySpan } from "../scan-range.js";
 import { shardsOfRange } from "../shard-table.js";
@@ -20,6 +22,17 @@ export const ATTEMPTS = 3;
 export const MAX_SCANNED_VALUE_BYTES: number = 256 * 1024;
 export const UNSUPPORTED: Error = new Error("no node can serve a shard that the read needs");
 export const DECLINED: Error = new Error("the read would have to wait, or is too large");
+
+/**
+ * Whether the call is declined after this error. The caller then falls back to plain reads, which
+ * wait for elections and report damage. They would hide a defect, and add to an overload.
+ */
+export function isDeclinedAfter(error: unknown, scope: RequestScope): boolean {
+  if (error === DECLINED || (scope.signal?.aborted === true && error === scope.signal.reason))
+    return true;
+  const code = toKvError(error)?.code ?? "INTERNAL";
+  return code !== "INTERNAL" && code !== "OVERLOADED";
+}
 
 /** What all attempts of one call share. */
 export interface Query {

@@ -111,6 +111,7 @@ export function selectingOf(query: Query): SelectingQuery | undefined {
 export async function select(
   query: SelectingQuery,
   groups: readonly ProbeGroup[],
+  slices: ProbeSlices,
   maxWork: number,
 ): Promise<SelectedPage> {
   const { request, range, selection, rangeShards: shards } = query;
@@ -121,7 +122,13 @@ export async function select(
     { reverse: range.reverse, limit, shards },
     async (probes) => {
       if (selection.work > maxWork) throw DECLINED;
-      const answers = await answerAll(groups, probes);
+      if (probes.length === 0) await slices.makeRoom();
+      const answers = await answerAll(groups, probes).catch((error: unknown) => {
+        // Any part of a failed round may have been read, so each probe counts as if it were full.
+        for (const probe of probes)
+          selection.work += workOf(probe, { count: probe.limit, tails: [] });
+        throw error;
+      });
       for (const [at, probe] of probes.entries())
         selection.work += workOf(probe, answers[at] as Probed);
       return answers;
