@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { expect, test } from "vitest";
-import { selectKeysSync } from "./select-keys.js";
+import { selectKeys, selectKeysSync } from "./select-keys.js";
 import { type KeySelection, MATCHES, type Probe, probeNames } from "./selection.js";
 
 const { TITAN_SEED, TITAN_RUNS } = process.env;
@@ -114,4 +114,38 @@ test("an intersection seeks past the keys that a rare part lacks", () => {
   );
   expect(found.skipped).toBe(3);
   expect(found.listed).toBeLessThan(1000);
+});
+
+test.for([
+  { match: "any", skip: 100_000, countOnly: false },
+  { match: "each", skip: 300_000, countOnly: false },
+  { match: "each", skip: 1e9, countOnly: true },
+] as const)("1,000 parts on 16 shards are served in short steps: %o", async (wanted) => {
+  const size = wanted.match === "any" ? 120_000 : 320_000;
+  const random = seededRandom(1);
+  const sources = Array.from({ length: 16_000 }, (): string[] => []);
+  for (let at = 0; at < size; at++) sources[random(sources.length)]!.push(tailAt(at));
+  const parts = Array.from({ length: 1000 }, (_, at) => ({ head: `${at}`, from: "", to: "~" }));
+  const steps = { compared: 0, mostCompared: 0, probes: 0, mostProbes: 0 };
+  const compare = (a: string, b: string): number => {
+    steps.mostCompared = Math.max(steps.mostCompared, ++steps.compared);
+    return a < b ? -1 : Number(a > b);
+  };
+  const answer = ({ head, shard, from, to, ...probe }: Probe) => {
+    const tails = sources[16 * Number(head) + shard]!.filter((tail) => from <= tail && tail < to);
+    return probeNames(tails, { ...probe, head: "" });
+  };
+  const options = { reverse: false, limit: 2, shards: [...Array(16).keys()], compare };
+  const { skipped, keys } = await selectKeys({ parts, ...wanted }, options, async (probes) => {
+    steps.compared = 0;
+    steps.probes += probes.length;
+    steps.mostProbes = Math.max(steps.mostProbes, probes.length);
+    return probes.map(answer);
+  });
+  expect(skipped).toBe(Math.min(wanted.skip, size));
+  const right = wanted.countOnly ? [] : [tailAt(skipped), tailAt(skipped + 1)];
+  expect(keys.map(({ tail }) => tail)).toEqual(right);
+  expect(steps.mostProbes).toBeLessThanOrEqual(2048);
+  expect(steps.mostCompared).toBeLessThan(150_000);
+  expect(steps.probes).toBeLessThan(skipped / 2);
 });

@@ -11,6 +11,13 @@ const MOST_PASSED = 8192;
 const MOST_LISTED = 1024;
 /** About how many keys all sources buffer together, unless there are more sources than that. */
 const BUFFERED_KEYS = 8192;
+/** However many sources there are, a long merge lists this many keys with each seek. */
+const LEAST_LISTED = 8;
+/** The most sources that are probed or sorted in one step, which bound how long it blocks. */
+const MOST_PROBED = 2048;
+const MOST_SORTED = 1024;
+/** A sample takes every so many sources. It is prime, so that it does not favour some shards. */
+const SAMPLE_STRIDE = 61;
 /** A seek costs about as much as listing this many keys. */
 const KEYS_PER_SEEK = 16;
 /** A listing exceeds its estimate by this factor, because a further round may cost a round trip. */
@@ -38,6 +45,9 @@ export interface Selected {
 
 /** Yields batches of probes, and expects their answers in the same order. */
 type Rounds<Result> = Generator<readonly Probe[], Result, readonly Probed[]>;
+
+/** An empty batch lets the backend run other calls. */
+const PAUSE: readonly Probe[] = [];
 
 const ascending: TailOrder = (a, b) => (a < b ? -1 : a === b ? 0 : 1);
 const descending: TailOrder = (a, b) => (a > b ? -1 : a === b ? 0 : 1);
@@ -96,6 +106,11 @@ class Selecting {
     return { skipped: this.#skipped, keys: this.#keys };
   }
 
+  /** Whether the steps between two batches are long enough to need pauses. */
+  get #isWide(): boolean {
+    return this.#sources.length > MOST_SORTED;
+  }
+
   get #unskipped(): number {
     return this.#selection.skip - this.#skipped;
   }
@@ -113,10 +128,12 @@ class Selecting {
   *#count(): Rounds<void> {
     for (let open = this.#open(); open.length > 0 && this.#unskipped > 0; open = this.#open()) {
       const limit = Math.min(this.#unskipped, MOST_PASSED);
-      const probes = open.map((source) => source.probe(limit, true));
-      for (const [at, probed] of (yield probes).entries()) {
-        open[at]?.accept(probes[at] as Probe, probed);
-        this.#skipped += Math.min(probed.count, this.#unskipped);
+      for (const sources of stepsOf(open)) {
+        const probes = sources.map((source) => source.probe(limit, true));
+        for (const [at, probed] of (yield probes).entries()) {
+          sources[at]?.accept(probes[at] as Probe, probed);
+          this.#skipped += Math.min(probed.count, this.#unskipped);
+        }
       }
     }
   }
@@ -129,8 +146,9 @@ class Selecting {
     for (let open = this.#open(); open.length > 0; open = this.#open()) {
       const share = Math.min(Math.floor(this.#unskipped / open.length), MOST_PASSED);
       if (share < KEYS_PER_SEEK) return;
-      const answers = yield open.map((source) => source.probe(share, true));
-      const [horizon] = answers.flatMap(({ tails }) => tails).sort(this.#order);
+      const answers = yield* passEach(open, share);
+      const stops = answers.flatMap(({ tails }) => tails);
+      const horizon = earliest(stops, this.#order);
       const unsure: KeySource[] = [];
       for (const [at, { count, tails }] of answers.entries()) {
         const source = open[at] as KeySource;
@@ -143,7 +161,7 @@ class Selecting {
         if (horizon !== undefined) source.continueAfter(horizon);
       }
       if (horizon === undefined || unsure.length === 0) continue;
-      const counts = yield unsure.map((source) => source.probe(share, true, horizon));
+      const counts = yield* passEach(unsure, share, horizon);
       for (const { count } of counts) this.#skipped += count;
       for (const source of unsure) source.continueAfter(horizon);
     }
@@ -155,13 +173,20 @@ class Selecting {
     this.#setSizes(Math.ceil(this.#wanted / open.length));
     for (let low = open; this.#wanted > 0 && open.length > 0;) {
       yield* this.#list(low);
-      open = open.filter(({ hasMore }) => hasMore).sort((a, b) => order(a.reach, b.reach));
-      this.#emit(this.#take(open[0]?.reach));
+      open = open.filter(({ hasMore }) => hasMore);
+      const next = firstToRunOut(open, order);
+      if (this.#isWide) yield PAUSE;
+      const keys = this.#take(next[0]?.reach);
+      if (this.#isWide) yield PAUSE;
+      this.#emit(this.#merge(keys));
+      if (this.#isWide) yield PAUSE;
       // Each source before a later one still has a key for the result, so few need more.
       const wanted = this.#wanted;
-      low = open.slice(0, wanted).filter(({ buffered, size }) => 2 * buffered <= size + 1);
+      const least = Math.min(LEAST_LISTED, Math.floor(wanted / MOST_SORTED));
+      low = next.slice(0, wanted).filter(({ buffered, size }) => 2 * buffered <= size + 1);
       for (const source of low) {
         if (source.buffered === 0) source.size = Math.min(2 * source.size, MOST_LISTED, wanted);
+        source.size = Math.max(source.size, least);
       }
       this.#limitBuffers(open);
     }
@@ -178,11 +203,14 @@ class Selecting {
         this.#open().map(({ reach }) => reach),
         order,
       );
+      if (this.#isWide) yield PAUSE;
       const lists = this.#parts.map((part) => tailsOf(part, horizon, order));
       const { head } = sources[0] as KeySource;
       const common = lists.reduce((kept, tails) => intersection(kept, tails, order));
       this.#emit(common.map((tail) => ({ head, tail })));
+      if (this.#isWide) yield PAUSE;
       if (horizon === undefined || !this.#leap()) return;
+      if (this.#isWide) yield PAUSE;
       // If some part had hardly any key in this round, seeking is cheaper than listing the others.
       const isSparse = lists.some(({ length }) => length < 2);
       low = this.#open().filter((one) => 2 * one.buffered < one.size && this.#lacking(one) > 0);
@@ -215,10 +243,12 @@ class Selecting {
     return true;
   }
 
-  *#list(sources: readonly KeySource[]): Rounds<void> {
-    const probes = sources.map((source) => source.probe(source.size, false));
-    const answers = yield probes;
-    sources.forEach((source, at) => source.accept(probes[at] as Probe, answers[at] as Probed));
+  *#list(all: readonly KeySource[]): Rounds<void> {
+    for (const sources of stepsOf(all)) {
+      const probes = sources.map((source) => source.probe(source.size, false));
+      const answers = yield probes;
+      sources.forEach((source, at) => source.accept(probes[at] as Probe, answers[at] as Probed));
+    }
   }
 
   #setSizes(wanted: number): void {
@@ -230,22 +260,27 @@ class Selecting {
   #limitBuffers(sources: readonly KeySource[]): void {
     let total = 0;
     for (const { size } of sources) total += size;
-    if (total <= BUFFERED_KEYS + 2 * sources.length) return;
+    const { length } = sources;
+    if (total <= Math.max(BUFFERED_KEYS, LEAST_LISTED * length) + 2 * length) return;
     for (const source of sources) source.size = Math.ceil(source.size / 2);
   }
 
-  /** Removes the buffered keys up to the horizon, and returns them in the merged order. */
+  /** Removes the buffered keys up to the horizon, and returns them in the order of the sources. */
   #take(horizon: string | undefined): SelectedKey[] {
     const order = this.#order;
-    const sources = this.#sources;
     const keys: SelectedKey[] = [];
-    for (const source of sources) {
+    for (const source of this.#sources) {
       const { head, first } = source;
       if (first === undefined || (horizon !== undefined && order(first, horizon) > 0)) continue;
       for (const tail of source.take(horizon)) keys.push({ head, tail });
     }
+    return keys;
+  }
+
+  #merge(keys: SelectedKey[]): SelectedKey[] {
+    const order = this.#order;
     // The sort is stable, so equal tails stay in the order of the parts.
-    if (sources.length > 1) keys.sort((a, b) => order(a.tail, b.tail));
+    if (this.#sources.length > 1) keys.sort((a, b) => order(a.tail, b.tail));
     if (this.#selection.match === "each") return keys;
     return keys.filter(({ tail }, at) => tail !== keys[at - 1]?.tail);
   }
@@ -256,6 +291,29 @@ class Selecting {
     const end = Math.min(keys.length, skipped + this.#limit - this.#keys.length);
     for (let at = skipped; at < end; at++) this.#keys.push(keys[at] as SelectedKey);
   }
+}
+
+function stepsOf(sources: readonly KeySource[]): (readonly KeySource[])[] {
+  if (sources.length <= MOST_PROBED) return [sources];
+  return Array.from({ length: Math.ceil(sources.length / MOST_PROBED) }, (_, step) =>
+    sources.slice(step * MOST_PROBED, (step + 1) * MOST_PROBED),
+  );
+}
+
+function* passEach(all: readonly KeySource[], limit: number, through?: string): Rounds<Probed[]> {
+  const answers: Probed[] = [];
+  for (const sources of stepsOf(all))
+    answers.push(...(yield sources.map((source) => source.probe(limit, true, through))));
+  return answers;
+}
+
+/** Sorts sources by their reach. Of very many, it returns only the first, as a sample estimates them. */
+function firstToRunOut(sources: KeySource[], order: TailOrder): KeySource[] {
+  const byReach = (a: KeySource, b: KeySource): number => order(a.reach, b.reach);
+  if (sources.length <= MOST_SORTED) return sources.sort(byReach);
+  const sample = sources.filter((_, at) => at % SAMPLE_STRIDE === 0).sort(byReach);
+  const last = sample[Math.floor(MOST_SORTED / 2 / SAMPLE_STRIDE)] as KeySource;
+  return sources.filter((source) => byReach(source, last) <= 0).sort(byReach);
 }
 
 function earliest(tails: readonly string[], order: TailOrder): string | undefined {

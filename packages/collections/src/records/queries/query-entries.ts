@@ -23,6 +23,8 @@ import { type Source, storedRange } from "./query-rows.js";
 export const MAX_ROWS = 1000;
 /** A client limits how many scans may be open. */
 const SCANS_AT_ONCE = 32;
+/** The most merged entries that one request skips. A node declines one that takes too long. */
+const ENTRIES_PER_STEP = 131_072;
 
 type Listed = { readonly key: Key; readonly value: Key };
 type SelectedPage = Pick<FetchedPage, "rows" | "hasMore" | "skipped">;
@@ -71,17 +73,43 @@ export async function skipEntries(
   source: Source,
   tx: TextTransaction,
 ): Promise<string | undefined> {
-  const { plan, start } = source;
-  const selection = selectionOf(plan, start, undefined, plan.offset - 1);
-  const { rows } = await selectIn(source, tx, selection, 1, true);
-  return rows[0]?.key.slice(start.length);
+  const { plan } = source;
+  const step = plan.merge === undefined ? Infinity : ENTRIES_PER_STEP;
+  let after: string | undefined;
+  for (let left = plan.offset; left > 0; left -= step) {
+    after = (await skipStep(source, tx, after, Math.min(left, step))).last;
+    if (after === undefined) break;
+  }
+  return after;
 }
 
 /** Counts the merged entries after the plan's cursor, up to its limit. */
 export async function countMerged(source: Source, tx: TextTransaction): Promise<number> {
   const { plan, start } = source;
-  const selection = selectionOf(plan, start, plan.after, plan.limit ?? Infinity, true);
-  return (await selectIn(source, tx, selection, 1, true)).skipped ?? 0;
+  const { limit = Infinity } = plan;
+  let [after, count] = [plan.after, 0];
+  // Without repeats, the ranges are counted one by one, which is much quicker than merging them.
+  while (plan.merge?.match !== "each" && limit - count > ENTRIES_PER_STEP) {
+    const { skipped, last } = await skipStep(source, tx, after, ENTRIES_PER_STEP);
+    count += skipped;
+    if (last === undefined) return count;
+    after = last;
+  }
+  const selection = selectionOf(plan, start, after, limit - count, true);
+  return count + ((await selectIn(source, tx, selection, 1, true)).skipped ?? 0);
+}
+
+/** Skips `count` entries. `last` is the position of the last one, or undefined if there are fewer. */
+async function skipStep(
+  source: Source,
+  tx: TextTransaction,
+  after: string | undefined,
+  count: number,
+): Promise<{ readonly skipped: number; readonly last: string | undefined }> {
+  const { plan, start } = source;
+  const selection = selectionOf(plan, start, after, count - 1);
+  const { rows, skipped = 0 } = await selectIn(source, tx, selection, 1, true);
+  return { skipped: skipped + rows.length, last: rows[0]?.key.slice(start.length) };
 }
 
 /** The range of a request with a selection, for which a cluster checks permissions. */
