@@ -133,6 +133,7 @@ test.each([
   ["id,name\nb,Bob\na,Eva\n", "address"],
   ["id,name,address.city\na,Eva,Rome\n", "address.zip"],
   ['{"id":"a","address":{}}', "name"],
+  ['{"id":"a","name":"Eva","address":{"city":"Rome"}}', "address.zip"],
 ])("%j would remove the stored field %s, which needs --replace", async (input, field) => {
   const stderr = expect.stringContaining(`"a" of 'users' would lose its field "${field}"`);
   for (const flags of [[], ["--dry-run"], ["--accept-loss"]])

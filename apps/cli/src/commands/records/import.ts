@@ -21,7 +21,7 @@ import { countOf, formatCount } from "../../output/format.js";
 import { ProgressMeter } from "../../output/progress.js";
 import type { Ending } from "../../parse/command.js";
 import { ImportLimits } from "../import-limits.js";
-import { refuseLostFields } from "./lost-fields.js";
+import { pathsIn, refuseLostFields } from "./lost-fields.js";
 import type { RecordContext } from "./open.js";
 
 /** `putMany` stores this many records atomically. */
@@ -187,7 +187,7 @@ class Pass {
     const { paths } = this.#cells;
     const replacements = batch.records.map((record, position) => ({
       key: collection.check(record),
-      given: paths ?? Object.keys(record).map((name) => [name]),
+      given: paths ?? pathsIn(record),
       at: batch.positions[position] as Position,
     }));
     await refuseLostFields(this.#context, replacements);

@@ -15,6 +15,14 @@ export interface Replacement {
   readonly at: Position;
 }
 
+/** The innermost fields of a record. An empty object is a stated value, as an empty cell is. */
+export function pathsIn(record: StoredRecord): Path[] {
+  return Object.entries(record).flatMap(([name, value]) => {
+    const inner = isRecord(value) ? pathsIn(value) : [];
+    return inner.length === 0 ? [[name]] : inner.map((path) => [name, ...path]);
+  });
+}
+
 /** @throws InputError for the first of the replacements that would remove a field */
 export async function refuseLostFields(
   context: RecordContext,
