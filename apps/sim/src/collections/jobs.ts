@@ -147,7 +147,12 @@ export class Jobs {
     }
     const prefix = `${this.#cluster.scenario.collections?.[0]}~queue`;
     const entries = await checker.retryUntilOk("read the queue", (sdk) => scanAll(sdk, prefix));
-    const left = entries.find(([key]) => !/#(format|dead[#!].*)$/.test(key));
+    const ids = new Set(letters.map(({ id }) => id));
+    const isOfLetter = (key: string, value: string): boolean =>
+      ids.has(key.includes("#dead!last#") ? value : (key.split("#dead!key#")[1] ?? ""));
+    const left = entries.find(
+      ([key, value]) => !/#(format|dead#.*)$/.test(key) && !isOfLetter(key, value),
+    );
     if (left !== undefined) checker.fail("nothing is left behind", `${left[0]} remains`);
   }
 
