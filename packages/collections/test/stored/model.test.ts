@@ -101,6 +101,13 @@ const LATE_MARKER = [
   [stepOf("deploy"), stepOf("put")],
   [stepOf("replace")],
 ];
+/** The old program settles the marker of a record that only the new one can convert. */
+const NEWER_RECORD = [
+  [stepOf("put", 3)],
+  [stepOf("deploy")],
+  [{ ...stepOf("replace", 3), record: { ...stepOf("put", 3).record, email: "Ada3@example.com" } }],
+  [stepOf("program put")],
+];
 
 test.each(Object.keys(BACKENDS))(
   `on the %s, a tool's writes leave verify() no problem, and the program's queries right (seed ${SEED})`,
@@ -166,6 +173,7 @@ test.each(Object.keys(BACKENDS))(
         await close();
       }
     });
-    await fc.assert(property, { seed: SEED, numRuns: RUNS, examples: [[false, LATE_MARKER]] });
+    const examples = [LATE_MARKER, NEWER_RECORD].map((steps) => [false, steps]);
+    await fc.assert(property, { seed: SEED, numRuns: RUNS, examples: examples as never });
   },
 );
