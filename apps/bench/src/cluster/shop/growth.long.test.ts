@@ -1,6 +1,6 @@
 /**
  * A cluster with the default `--shards` grows by itself while the shop runs on it. To be quick, its
- * nodes have little key memory, and for busy machines a long election timeout. With `TITAN_FULL_SIZE=1`
+ * nodes have little key memory, and for busy machines a long election timeout. With `SHOP_FULL_SIZE=1`
  * they have their defaults, and split at a million keys for each shard.
  */
 import { mkdtemp, rm } from "node:fs/promises";
@@ -14,7 +14,7 @@ import { ROOT } from "../../checkout.js";
 import { Shop } from "./shop.js";
 import { openTitanShop } from "./titan-shop.js";
 
-const IS_FULL_SIZE = process.env["TITAN_FULL_SIZE"] === "1";
+const IS_FULL_SIZE = process.env["SHOP_FULL_SIZE"] === "1";
 const CALLERS = IS_FULL_SIZE ? 16 : 8;
 const MAX_LOADS = IS_FULL_SIZE ? 10_000 : 1_000;
 
