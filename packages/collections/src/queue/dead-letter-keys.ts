@@ -9,7 +9,7 @@
 import type { Key } from "@titan/kv-common";
 import { CollectionError } from "../model/errors.js";
 import { type GetMany, keyIn } from "./labels.js";
-import { isDenial, type QueueContext } from "./queue-context.js";
+import type { QueueContext } from "./queue-context.js";
 import { isKeyedId, type QueueKeys, toBytes, toText } from "./queue-keys.js";
 
 export interface LetterKey {
@@ -57,13 +57,7 @@ export async function deleteWithLinks(
   const deleting = (...links: string[]) =>
     [...entries, ...links].map((key) => ({ type: "delete" as const, key }));
   const labelKey = keys.deadLabelOf(id);
-  let label: Uint8Array | undefined;
-  try {
-    if (isKeyedId(id)) label = await store.get(labelKey);
-  } catch (error) {
-    // A worker whose grants cover only the jobs and the dead letters knows no keys.
-    if (!isDenial(error)) throw error;
-  }
+  const label = isKeyedId(id) ? await store.get(labelKey) : undefined;
   if (label === undefined) return void (await store.txn({ then: deleting() }));
   const pointerKey = keys.deadPointerKey(keyIn(label));
   await store.txn({

@@ -15,7 +15,7 @@ import {
 } from "@titan/kv-common";
 import { onAbort, waitFor } from "@titan/platform";
 import { WITHOUT_RESUMING } from "../model/store-failures.js";
-import { isDenial, type QueueContext } from "./queue-context.js";
+import type { QueueContext } from "./queue-context.js";
 import { toText } from "./queue-keys.js";
 
 /**
@@ -48,8 +48,7 @@ export interface Timeline {
 
 /**
  * Keys that sort just before those of a timeline. The calls that look for due keys also find these,
- * so a queue that has none pays nothing for them. A worker whose grants cover only the timeline
- * reports that, and does without them.
+ * so a queue that has none pays nothing for them.
  */
 export interface Notices {
   /** The common prefix of the notices and the timeline. */
@@ -57,17 +56,14 @@ export interface Notices {
   /** The last notice. Takes include it until it has been seen, so that a busy worker finds it too. */
   readonly flag: string;
   onFlag(): void;
-  onDenial(error: unknown): void;
   /** Is called with the first notice before a sleep. @returns whether to look again at once */
   onIdle(first: string): Promise<boolean>;
 }
 
 export class DueKeys {
   readonly #timeline: Timeline;
-  #notices: Notices | undefined;
+  readonly #notices: Notices | undefined;
   #unseenFlag: string | undefined;
-  /** A denial of the notices is reported once a take shows that the timeline itself is allowed. */
-  #reportDenial: (() => void) | undefined;
   #isReadingFlag = false;
   /** What the latest take has found. It is undefined during a take, and after one that found nothing. */
   #taken: object | undefined;
@@ -99,19 +95,10 @@ export class DueKeys {
    */
   async take(limit: number): Promise<StoredEntry<Uint8Array, Uint8Array>[]> {
     this.#taken = undefined;
-    try {
-      const entries = await this.#takeOrSleep(limit);
-      if (entries.length > 0) this.#taken = entries;
-      if (!this.#isReadingFlag) void this.#readFlagWhileBusy();
-      return entries;
-    } catch (error) {
-      if (this.#notices === undefined || !isDenial(error)) throw error;
-      const notices = this.#notices;
-      this.#reportDenial = () => notices.onDenial(error);
-      this.#notices = undefined;
-      this.#unseenFlag = undefined;
-      return [];
-    }
+    const entries = await this.#takeOrSleep(limit);
+    if (entries.length > 0) this.#taken = entries;
+    if (!this.#isReadingFlag) void this.#readFlagWhileBusy();
+    return entries;
   }
 
   /** The prefix of the timeline and its notices. */
@@ -127,8 +114,6 @@ export class DueKeys {
     const gte = this.#unseenFlag ?? this.#timeline.prefix;
     const range = { prefix: this.#prefix, gte, lt: bound, limit };
     const entries = await store.take({ ...range, holdMs: this.#holdMs, signal: this.#stopping });
-    this.#reportDenial?.();
-    this.#reportDenial = undefined;
     if (this.#noticeFlag(entries[0]?.key)) return entries.slice(1);
     if (entries.length > 0 || this.#stopping.aborted) return entries;
     this.#unneededChanges = 0;

@@ -9,7 +9,7 @@
  */
 import { readLabels } from "./labels.js";
 import type { Links, Move } from "./moves.js";
-import { isDenial, type QueueContext } from "./queue-context.js";
+import type { QueueContext } from "./queue-context.js";
 import { hasStarted, isBlocked, type Pointer, toBytes, toText } from "./queue-keys.js";
 
 /** How long after the due time of the started job a blocked successor is looked at again. */
@@ -28,17 +28,12 @@ export async function readHolds(
 ): Promise<Map<string, KeyHold>> {
   const { store, keys } = context;
   const holds = new Map<string, KeyHold>();
-  try {
-    const labels = await readLabels(keys, jobKeys, (wanted) => store.getMany(wanted, { signal }));
-    if (labels.size === 0) return holds;
-    const wanted = [...labels.values()].flatMap((key) => pointerKeys(context, key));
-    const pointers = await store.getMany(wanted, { signal });
-    for (const [at, [jobKey, key]] of [...labels].entries()) {
-      holds.set(jobKey, new KeyHold(context, key, [pointers[2 * at], pointers[2 * at + 1]]));
-    }
-  } catch (error) {
-    // A worker whose grants cover only the jobs runs them without their keys.
-    if (!isDenial(error)) throw error;
+  const labels = await readLabels(keys, jobKeys, (wanted) => store.getMany(wanted, { signal }));
+  if (labels.size === 0) return holds;
+  const wanted = [...labels.values()].flatMap((key) => pointerKeys(context, key));
+  const pointers = await store.getMany(wanted, { signal });
+  for (const [at, [jobKey, key]] of [...labels].entries()) {
+    holds.set(jobKey, new KeyHold(context, key, [pointers[2 * at], pointers[2 * at + 1]]));
   }
   return holds;
 }

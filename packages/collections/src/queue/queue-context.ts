@@ -44,13 +44,9 @@ export function checkFormat({ name, keys }: QueueContext, stored: Uint8Array | u
   throw new CollectionError("COLLECTION_INCONSISTENT", message);
 }
 
-export function isDenial(error: unknown): boolean {
-  return (Object(error) as { reason?: string }).reason === "PERMISSION_DENIED";
-}
-
 /** Adds the queue's prefix to a refusal by access control. The error keeps its class and its fields. */
 export function explainDenial({ name, keys }: QueueContext, error: unknown): unknown {
-  if (!isDenial(error)) return error;
+  if ((Object(error) as { reason?: string }).reason !== "PERMISSION_DENIED") return error;
   const denial = error as Error;
   const { message, stack } = denial;
   const advice = `; the queue ${name} needs read and write on the prefix "${keys.root}#"`;

@@ -121,10 +121,6 @@ export class Worker implements RunOwner {
         onFlag: () => {
           this.#scheduling ??= new Scheduler(context, this.stopping, onFailure).run();
         },
-        onDenial: (cause) => {
-          const message = `this worker adds no jobs for schedules, and runs jobs without regard to their keys, because it lacks read and write on the prefix "${keys.root}#"`;
-          this.report(new Error(message, { cause }));
-        },
         onIdle: async (first) => {
           if (!(await removeStaleLabels(context, first, this.stopping))) return false;
           await yieldToEventLoop();
