@@ -59,7 +59,7 @@ export function registerRestore(program: CliCommand): void {
     .option("--min-token <number>", "new fencing tokens exceed this one", parseToken)
     .option("--no-space-check", "only warn if the estimated size exceeds the free disk space")
     .option("--accept-in-doubt", "restore a --stale backup that lists transactions in doubt")
-    .option("--accept-partial", "restore a backup that was made during an unfinished restore")
+    .option("--accept-partial", "restore a backup that is unordered or from an unfinished restore")
     .option("--resume", "continue an interrupted restore")
     .option("--follow", "keep a standby cluster up to date with a continuous backup")
     .examples(RESTORE_HELP);

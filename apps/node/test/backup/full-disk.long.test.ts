@@ -3,9 +3,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { TitanClient } from "@titan/client";
-import { type BackupProgress, backup, readBackup } from "@titan/client/backup";
+import { type BackupProgress, backup, readBackup, restore } from "@titan/client/backup";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { startNode } from "../../src/index.js";
+import { TestCluster } from "../../src/testing/index.js";
 import { partsOf, type RunningNode } from "../../src/wiring/running-node.js";
 import { withNodes } from "../cluster/support/nodes.js";
 import { ACCOUNTS, openAccounts, TOTAL, totalOf } from "../support/accounts.js";
@@ -93,12 +94,25 @@ test.each([
       for (const disk of disks.slice(0, count)) disk.capacityBytes = capacityBytes;
       await expect.poll(() => running.filter(isShort).length, WAIT).toBe(count);
       const path = nodes.dataDir("backup");
-      try {
-        expect(await backup(client, path)).toMatchObject({ stale: false, ...expected });
-        expect(await totalOf(readBackup(path))).toBe(TOTAL);
-      } finally {
+      const manifest = await backup(client, path).finally(() => {
         for (const disk of disks) disk.capacityBytes = Infinity;
+      });
+      expect(manifest).toMatchObject({ stale: false, ...expected });
+      expect(await totalOf(readBackup(path))).toBe(TOTAL);
+
+      await using target = await TestCluster.start({ nodes: 1 });
+      const restorer = target.client();
+      const isUnordered = manifest.ordered === false;
+      const reason = expect.stringContaining("miss an earlier one");
+      if (isUnordered) {
+        const refusal = { code: "BACKUP_MISMATCH", message: reason };
+        await expect(restore(restorer, path)).rejects.toMatchObject(refusal);
+        expect(await restorer.count()).toBe(0);
       }
+      const onWarning = vi.fn();
+      await restore(restorer, path, { acceptPartial: isUnordered, onWarning });
+      expect(onWarning.mock.calls).toEqual(isUnordered ? [[reason]] : []);
+      expect(await restorer.count()).toBe(ACCOUNTS.length);
     }),
   180_000,
 );

@@ -80,8 +80,8 @@ export interface RestoreOptions extends TransferOptions {
   /** Restores a stale backup although it lists transactions in doubt. @default false */
   readonly acceptInDoubt?: boolean | undefined;
   /**
-   * Restores a backup or a moment although a restore into its cluster was unfinished at that time.
-   * @default false
+   * Restores a backup or a moment although a restore into its cluster was unfinished at that time,
+   * and a backup that is unordered because the disks were full. @default false
    */
   readonly acceptPartial?: boolean | undefined;
   /**

@@ -53,16 +53,34 @@ export interface Chosen {
   readonly prefix: Buffer;
 }
 
-/** @throws BackupError `BACKUP_MISMATCH` for transactions in doubt that `options` do not accept */
+const UNORDERED =
+  "the backup was taken on full disks, so it may have a write and miss an earlier one on another shard";
+
+/** @returns a warning if the backup is unordered, which the caller must have accepted */
+function acceptDisorder({ ordered, stale }: BackupManifest, options: RestoreOptions): string[] {
+  // A stale backup has no order either, but its maker has asked for that.
+  if (ordered !== false || stale) return [];
+  if (options.acceptPartial === true) return [UNORDERED];
+  throw mismatch(
+    `${UNORDERED}: choose another backup, or restore it as it is with --accept-partial`,
+  );
+}
+
+/** @throws BackupError `BACKUP_MISMATCH` for transactions in doubt or a disorder that `options` do not accept */
 export function backupSource(chain: Chain, options: RestoreOptions): RestoreSource {
   const { manifest, settings, tally } = chain;
   const inDoubt = acceptDoubts(manifest, tally.doubts, options);
+  const unordered = acceptDisorder(manifest, options);
   return {
     manifest,
     keyspaces: manifest.keyspaces,
     settings,
     revision: Math.max(0, ...manifest.shards.map(({ revision }) => revision)),
-    warnings: [...inDoubt, ...(tally.maySplitTransactions ? [SPLIT_TRANSACTIONS] : [])],
+    warnings: [
+      ...inDoubt,
+      ...unordered,
+      ...(tally.maySplitTransactions ? [SPLIT_TRANSACTIONS] : []),
+    ],
     isHalfRestored: manifest.duringRestore === true,
     async *pages() {
       for await (const { keyspaceId, pin, entries } of chain.pages()) {
