@@ -38,7 +38,7 @@ const plural = (shards: readonly unknown[], one: string, many: string): string =
 export function checkLeaders({ shards }: ClusterStatus): readonly Observation[] {
   const orphans = shards.filter(({ leader }) => leader === undefined);
   if (orphans.length === 0) {
-    return [ok("shard-leaders", `All ${shards.length} shards have a leader.`)];
+    return [ok("shard-leaders", "Every shard has a leader.")];
   }
   const verb = plural(orphans, "has", "have");
   const meaning = `${shardsNamed(orphans, shards.length)} ${verb} no leader: writes and linearizable reads there fail.`;
