@@ -66,8 +66,25 @@ test("a user may merge, skip and count only the ranges that are granted", async 
     { prefix: [5] },
     { prefix: [anyOf([5])] },
     { prefix: [0], offset: 9 },
-  ] as const)
-    expect((await posts.by.author.list(query)).items).toEqual([]);
+  ] as const) {
+    // A collection remembers the types that it has seen, so each call gets a new one.
+    const open = () => openPosts(db as Db);
+    expect((await (await open()).by.author.list(query)).items).toEqual([]);
+    for (const readOnly of [true, false]) {
+      const fresh = await open();
+      const page = await db.transaction((tx) => fresh.in(tx).by.author.list(query), { readOnly });
+      expect(page.items).toEqual([]);
+    }
+  }
+  // The denial of a query's own range fails its transaction, even if the callback catches it.
+  await expect(
+    db.transaction((tx) =>
+      posts
+        .in(tx)
+        .by.author.list({ prefix: [2] })
+        .catch(() => undefined),
+    ),
+  ).rejects.toMatchObject(DENIED);
   expect(idsOf(await posts.by.author.list({ ...granted, offset: 1 }))).toEqual([1, 3, 4, 6, 7]);
   expect(await posts.by.author.count(granted)).toBe(6);
   expect(

@@ -7,7 +7,7 @@
  * for numbers. The keys that the query has matched (its *positions*; see `plans/query-plan.ts`)
  * usually show the field's type, so most checks need no extra read.
  */
-import { classifyError, storedKindsAt, type TransactionRange } from "@titan/kv-common";
+import { classifyError, IF_GRANTED, storedKindsAt, type TransactionRange } from "@titan/kv-common";
 import { stepsOf } from "../../format/defaults.js";
 import type { Field } from "../../format/field-paths.js";
 import {
@@ -144,7 +144,7 @@ function mayHaveOtherType(field: Field, value: unknown): boolean {
 
 async function hasEntry(querying: Querying, plan: QueryPlan): Promise<boolean> {
   const range = storedRange({ start: startOf(querying, plan), plan }, undefined, 1);
-  return (await querying.scope.scan(range, plan.options, true)).length > 0;
+  return ((await scanIfGranted(querying, range, plan)) ?? []).length > 0;
 }
 
 async function checkRange(
@@ -250,7 +250,7 @@ async function misplacesDate(
   text: string,
   isDeletion: boolean,
 ): Promise<boolean> {
-  const [{ base, values, options }, start] = [plan, startOf(querying, plan)];
+  const [{ base, values }, start] = [plan, startOf(querying, plan)];
   const end = name === "gt" || name === "lte" ? AFTER_PARTS : "";
   // Dates begin with a digit, and ":" follows the digits.
   const nearest = text < ":" ? text : ":";
@@ -258,7 +258,7 @@ async function misplacesDate(
   for (const reverse of [true, false]) {
     const side = { [reverse ? "lt" : "gte"]: start + cut };
     const range = { prefix: `${start}${base}#s:`, ...side, reverse, limit: 1 };
-    const [found] = await querying.scope.scan(range, options, true);
+    const [found] = (await scanIfGranted(querying, range, plan)) ?? [];
     const part = found?.key.slice(start.length + base.length) ?? "";
     if (!STORED_DATE.test(part)) continue;
     const stored = String(decodeParts(part)[0]).toUpperCase();
@@ -385,11 +385,11 @@ async function scanIfGranted(
   range: TransactionRange,
   { options }: QueryPlan,
 ): Promise<Listed[] | undefined> {
+  const optional = { ...range, [IF_GRANTED]: true };
   try {
-    return await scope.scan(range, options, true);
+    return await scope.scan(optional, options, true);
   } catch (error) {
-    // A denied read has already failed the caller's transaction.
-    if (scope.isShared || classifyError(error).kind !== "denied") throw error;
+    if (classifyError(error).kind !== "denied") throw error;
     return undefined;
   }
 }
