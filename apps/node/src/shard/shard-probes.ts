@@ -42,14 +42,12 @@ export class ProbeSlices {
     this.#work += work;
     if (this.#work - this.#workAtReading < WORK_PER_READING) return undefined;
     this.#workAtReading = this.#work;
-    const isOver =
-      this.#work >= SLICE.work || this.#clock.monotonicMs() - this.#startMs >= SLICE.ms;
-    return isOver ? this.#pause() : undefined;
+    return this.#work >= SLICE.work ? this.#pause() : this.pauseIfDue();
   }
 
-  /** As `spend`, before a step that may take most of a slice. */
-  makeRoom(): Promise<void> | undefined {
-    return this.#clock.monotonicMs() - this.#startMs >= SLICE.ms / 4 ? this.#pause() : undefined;
+  /** As `spend`, after work of an unknown amount. */
+  pauseIfDue(): Promise<void> | undefined {
+    return this.#clock.monotonicMs() - this.#startMs >= SLICE.ms ? this.#pause() : undefined;
   }
 
   async #pause(): Promise<void> {

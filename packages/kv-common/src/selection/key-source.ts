@@ -74,13 +74,14 @@ export class KeySource {
   /** Removes the buffered tails up to and including `last`, or all of them without it. */
   take(last: string | undefined): readonly string[] {
     const start = this.#at;
-    this.#at = last === undefined ? this.#tails.length : this.#search(last, 1);
+    this.#at =
+      last === undefined ? this.#tails.length : firstFrom(this.#tails, start, last, 1, this.#order);
     return this.#tails.slice(start, this.#at);
   }
 
   /** Drops all keys before `tail`, whether they are buffered or not. */
   leapTo(tail: string): void {
-    this.#at = this.#search(tail, 0);
+    this.#at = firstFrom(this.#tails, this.#at, tail, 0, this.#order);
     this.#advanceTo(this.#reverse ? `${tail}\0` : tail);
   }
 
@@ -91,15 +92,28 @@ export class KeySource {
   #advanceTo(bound: string): void {
     if (this.#order(bound, this.#start) > 0) this.#start = bound;
   }
+}
 
-  /** The index of the first buffered tail whose order relative to `tail` is at least `least`. */
-  #search(tail: string, least: 0 | 1): number {
-    let low = this.#at;
-    for (let high = this.#tails.length; low < high;) {
-      const middle = (low + high) >>> 1;
-      if (this.#order(this.#tails[middle] as string, tail) < least) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+/** The first index from `start` on whose tail has an order of at least `least` relative to `tail`. */
+export function firstFrom(
+  tails: readonly string[],
+  start: number,
+  tail: string,
+  least: 0 | 1,
+  order: TailOrder,
+): number {
+  let low = start;
+  for (let high = tails.length; low < high;) {
+    const middle = (low + high) >>> 1;
+    if (order(tails[middle] as string, tail) < least) low = middle + 1;
+    else high = middle;
   }
+  return low;
+}
+
+export function earliest(tails: readonly string[], order: TailOrder): string | undefined {
+  return tails.reduce<string | undefined>(
+    (best, tail) => (best === undefined || order(tail, best) < 0 ? tail : best),
+    undefined,
+  );
 }

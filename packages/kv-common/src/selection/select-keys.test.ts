@@ -116,36 +116,106 @@ test("an intersection seeks past the keys that a rare part lacks", () => {
   expect(found.listed).toBeLessThan(1000);
 });
 
+/** Selects from 16 shards of each part, and counts the work in all and in the longest step. */
+async function selectWide(
+  partTails: readonly (readonly number[])[],
+  wanted: Omit<KeySelection, "parts">,
+  reverse = false,
+) {
+  const random = seededRandom(1);
+  const sources = partTails.map((numbers) => {
+    const shards = Array.from({ length: 16 }, (): string[] => []);
+    for (const number of numbers) shards[random(16)]!.push(tailAt(number));
+    return shards;
+  });
+  const parts = sources.map((_, at) => ({ head: `${at}`, from: "", to: "~" }));
+  const work = { probes: 0, batches: 0, mostProbes: 0, mostCompared: 0 };
+  let compared = 0;
+  const compare = (a: string, b: string): number => {
+    work.mostCompared = Math.max(work.mostCompared, ++compared);
+    return a < b ? -1 : Number(a > b);
+  };
+  const answer = ({ head, shard, from, to, ...probe }: Probe) => {
+    const tails = sources[Number(head)]![shard]!.filter((tail) => from <= tail && tail < to);
+    return probeNames(reverse ? tails.reverse() : tails, { ...probe, head: "" });
+  };
+  const options = { reverse, limit: 2, shards: [...Array(16).keys()], compare };
+  const { skipped, keys } = await selectKeys({ parts, ...wanted }, options, async (probes) => {
+    compared = 0;
+    work.probes += probes.length;
+    work.batches += Math.sign(probes.length);
+    work.mostProbes = Math.max(work.mostProbes, probes.length);
+    return probes.map(answer);
+  });
+  assert.ok(work.mostProbes <= 2048, `a step has ${work.mostProbes} probes`);
+  assert.ok(work.mostCompared < 25_000, `a step has ${work.mostCompared} comparisons`);
+  return { skipped, tails: keys.map(({ tail }) => Number(tail)), ...work };
+}
+
+const range = (length: number): number[] => Array.from({ length }, (_, at) => at);
+const COUNT_COMMON = { match: "all", skip: 1e9, countOnly: true } as const;
+
 test.for([
   { match: "any", skip: 100_000, countOnly: false },
   { match: "each", skip: 300_000, countOnly: false },
   { match: "each", skip: 1e9, countOnly: true },
 ] as const)("1,000 parts on 16 shards are served in short steps: %o", async (wanted) => {
   const size = wanted.match === "any" ? 120_000 : 320_000;
-  const random = seededRandom(1);
-  const sources = Array.from({ length: 16_000 }, (): string[] => []);
-  for (let at = 0; at < size; at++) sources[random(sources.length)]!.push(tailAt(at));
-  const parts = Array.from({ length: 1000 }, (_, at) => ({ head: `${at}`, from: "", to: "~" }));
-  const steps = { compared: 0, mostCompared: 0, probes: 0, mostProbes: 0 };
-  const compare = (a: string, b: string): number => {
-    steps.mostCompared = Math.max(steps.mostCompared, ++steps.compared);
-    return a < b ? -1 : Number(a > b);
-  };
-  const answer = ({ head, shard, from, to, ...probe }: Probe) => {
-    const tails = sources[16 * Number(head) + shard]!.filter((tail) => from <= tail && tail < to);
-    return probeNames(tails, { ...probe, head: "" });
-  };
-  const options = { reverse: false, limit: 2, shards: [...Array(16).keys()], compare };
-  const { skipped, keys } = await selectKeys({ parts, ...wanted }, options, async (probes) => {
-    steps.compared = 0;
-    steps.probes += probes.length;
-    steps.mostProbes = Math.max(steps.mostProbes, probes.length);
-    return probes.map(answer);
-  });
+  const random = seededRandom(2);
+  const parts = range(1000).map((): number[] => []);
+  for (let at = 0; at < size; at++) parts[random(1000)]!.push(at);
+  const { skipped, tails, probes } = await selectWide(parts, wanted);
   expect(skipped).toBe(Math.min(wanted.skip, size));
-  const right = wanted.countOnly ? [] : [tailAt(skipped), tailAt(skipped + 1)];
-  expect(keys.map(({ tail }) => tail)).toEqual(right);
-  expect(steps.mostProbes).toBeLessThanOrEqual(2048);
-  expect(steps.mostCompared).toBeLessThan(150_000);
-  expect(steps.probes).toBeLessThan(skipped / 2);
+  expect(tails).toEqual(wanted.countOnly ? [] : [skipped, skipped + 1]);
+  expect(probes).toBeLessThan(skipped / 2);
+});
+
+test.for(["any", "all"] as const)(
+  "1,000 equal parts are merged in short steps: %s",
+  async (match) => {
+    const parts = range(1000).map(() => range(30));
+    const { tails, batches } = await selectWide(parts, { match, skip: 20, countOnly: false });
+    expect(tails).toEqual([20, 21]);
+    expect(batches).toBeLessThan(60);
+  },
+);
+
+test("an intersection of 1,000 interleaved parts reads few of them", async () => {
+  const parts = range(1000).map((part) => range(300).map((at) => 1000 * at + part));
+  const { skipped, probes, batches } = await selectWide(parts, COUNT_COMMON);
+  expect(skipped).toBe(0);
+  expect(probes).toBeLessThan(1000);
+  expect(batches).toBeLessThan(10);
+});
+
+test.for([
+  ["equal", 3, () => range(20_000)],
+  ["interleaved", 0, (part: number) => range(20_000).map((at) => 20 * at + part)],
+] as const)("an intersection finds its rarest part behind %s ones", async ([, count, tailsOf]) => {
+  const rare = [0, 9000, 19_000, 399_000];
+  const { skipped, probes } = await selectWide([...range(11).map(tailsOf), rare], COUNT_COMMON);
+  expect(skipped).toBe(count);
+  expect(probes).toBeLessThan(1200);
+});
+
+test("an intersection of many parts has the tails that all of them have", async () => {
+  for (let seed = 1; seed <= 30; seed++) {
+    const random = seededRandom(seed);
+    const size = [20, 600][random(2)]!;
+    const everywhere = new Set(range(random(6)).map(() => random(size)));
+    const parts = range(9 + random(40)).map(() => {
+      const percent = [100, 100, 99, 95, 50, 2][random(1 + (seed % 6))]!;
+      return range(size).filter((at) => everywhere.has(at) || random(100) < percent);
+    });
+    const common = [...parts.map((one) => new Set(one)).reduce((a, b) => a.intersection(b))];
+    const [reverse, skip] = [random(2) === 0, random(common.length + 1)];
+    common.sort((a, b) => (reverse ? b - a : a - b));
+    const page = await selectWide(parts, { match: "all", skip, countOnly: false }, reverse);
+    const { skipped } = await selectWide(parts, COUNT_COMMON, reverse);
+    assert.deepEqual(
+      [page.tails, skipped],
+      [common.slice(skip, skip + 2), common.length],
+      `${seed}`,
+    );
+  }
 });

@@ -166,6 +166,7 @@ async function selectByScans(
   };
   let unpaused = 0;
   const answer = async (probes: readonly Probe[]): Promise<Probed[]> => {
+    if (probes.length === 0) await yieldToEventLoop();
     const answers: Probed[] = [];
     for (let at = 0; at < probes.length; at += SCANS_AT_ONCE) {
       const some = await Promise.all(probes.slice(at, at + SCANS_AT_ONCE).map(scan));
