@@ -30,13 +30,29 @@ const BROKEN: ReadonlySet<KvErrorCode> = new Set(["STORE_FAILED", "READ_FAILED",
 const PAUSE_MS = 50;
 const SYNC_MS = 1_000;
 
+interface FailoverDeps {
+  readonly view: ClusterView;
+  readonly clock: Timers;
+}
+
+type Attempt<Result> = (plan: Plan, onNode: OnNode) => Promise<Result>;
+
 /** Repeats `attempt` with other replicas until it succeeds, or a shard has none left. */
-export async function withFailover<Result>(
-  { view, clock }: { readonly view: ClusterView; readonly clock: Timers },
+export function withFailover<Result>(
+  deps: FailoverDeps,
   shards: readonly number[],
   scope: RequestScope,
-  attempt: (plan: Plan, onNode: OnNode) => Promise<Result>,
+  attempt: Attempt<Result>,
 ): Promise<Result> {
+  return failoverOf(deps, shards, scope)(attempt);
+}
+
+/** As {@link withFailover}, for a read of several steps. Each avoids the replicas that have failed. */
+export function failoverOf(
+  { view, clock }: FailoverDeps,
+  shards: readonly number[],
+  scope: RequestScope,
+): <Result>(attempt: Attempt<Result>) => Promise<Result> {
   const deadline = new Deadline(clock, scope);
   const failures = new Map<number, KvError[]>();
   const failureOf = (node: number, shard: number): KvError | undefined =>
@@ -57,35 +73,37 @@ export async function withFailover<Result>(
       throw error;
     }
   };
-  for (;;) {
-    const plan = planReads(view, shards, (node, shard) => failureOf(node, shard) === undefined);
-    if (typeof plan !== "number") {
-      try {
-        return await attempt(plan, onNode);
-      } catch (error) {
-        if (!blamed.has(error)) throw error;
-        if (deadline.leftMs <= 0) throw deadline.timedOut("no replica served the snapshot");
+  return async (attempt) => {
+    for (;;) {
+      const plan = planReads(view, shards, (node, shard) => failureOf(node, shard) === undefined);
+      if (typeof plan !== "number") {
+        try {
+          return await attempt(plan, onNode);
+        } catch (error) {
+          if (!blamed.has(error)) throw error;
+          if (deadline.leftMs <= 0) throw deadline.timedOut("no replica served the snapshot");
+          continue;
+        }
+      }
+      const errors = holdersIn(view, plan).flatMap((node) => failureOf(node, plan) ?? []);
+      const transient = errors.find(({ code }) => TRANSIENT.has(code));
+      if (transient === undefined && !hasSyncedMap) {
+        hasSyncedMap = true;
+        await catchUp(view, deadline.leftMs / 2);
         continue;
       }
+      if (transient === undefined) {
+        const error = errors.find(({ code }) => BROKEN.has(code)) ?? errors[0];
+        throw error ?? snapshotLost(`the cluster has no shard ${plan}`);
+      }
+      if (!(await deadline.pause(PAUSE_MS))) throw transient;
+      maxWaitMs *= 2;
+      for (const [node, all] of failures) {
+        const lasting = all.filter(({ code }) => !TRANSIENT.has(code));
+        failures.set(node, lasting);
+      }
     }
-    const errors = holdersIn(view, plan).flatMap((node) => failureOf(node, plan) ?? []);
-    const transient = errors.find(({ code }) => TRANSIENT.has(code));
-    if (transient === undefined && !hasSyncedMap) {
-      hasSyncedMap = true;
-      await catchUp(view, deadline.leftMs / 2);
-      continue;
-    }
-    if (transient === undefined) {
-      const error = errors.find(({ code }) => BROKEN.has(code)) ?? errors[0];
-      throw error ?? snapshotLost(`the cluster has no shard ${plan}`);
-    }
-    if (!(await deadline.pause(PAUSE_MS))) throw transient;
-    maxWaitMs *= 2;
-    for (const [node, all] of failures) {
-      const lasting = all.filter(({ code }) => !TRANSIENT.has(code));
-      failures.set(node, lasting);
-    }
-  }
+  };
 }
 
 /** Refreshes the map before a snapshot is reported lost: an old map may lack replicas that have it. */

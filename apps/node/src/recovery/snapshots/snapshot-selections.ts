@@ -13,6 +13,7 @@ import {
   PROBED,
   PROBES,
   type ProbeGroup,
+  type ProbeRoute,
   type SelectedPage,
   type SelectingQuery,
   select,
@@ -20,7 +21,7 @@ import {
 import { RANGE } from "../../shard/commands/fields.js";
 import { ProbeSlices, probeShards } from "../../shard/shard-probes.js";
 import type { ProbedShard } from "../../shard/shard-replica.js";
-import { withFailover } from "./failover.js";
+import { failoverOf, type OnNode, type Plan } from "./failover.js";
 import type { SnapshotLeases } from "./snapshot-leases.js";
 
 const PROBE_CALL = struct({ id: sizedBytes, range: RANGE, probes: PROBES });
@@ -60,8 +61,8 @@ export function selectInSnapshot(
   const { range } = query;
   // All local rounds share the slices, since no other call runs between them.
   const slices = new ProbeSlices(clock, new Deadline(clock, scope));
-  return withFailover(deps, query.rangeShards, scope, (plan, onNode) => {
-    const groups = [...plan].map(([node, shards]): ProbeGroup => {
+  const groupsOf = (plan: Plan, onNode: OnNode): ProbeGroup[] =>
+    [...plan].map(([node, shards]): ProbeGroup => {
       const isHere = node === view.nodeNumber;
       if (!isHere && requiredLevel(view.map) < FEATURE_LEVELS.probes) throw DECLINED;
       return {
@@ -74,8 +75,10 @@ export function selectInSnapshot(
           ),
       };
     });
-    return select(query, groups, slices, MAX_WORK);
-  });
+  // All replicas give the same answers, so a failure repeats only its own batch of probes.
+  const failover = failoverOf(deps, query.rangeShards, scope);
+  const route: ProbeRoute = (send) => failover((plan, onNode) => send(groupsOf(plan, onNode)));
+  return select(query, route, slices, MAX_WORK);
 }
 
 function viewsOf(

@@ -68,6 +68,11 @@ export interface ProbeGroup {
   answer(probes: readonly Probe[]): Promise<readonly Probed[] | undefined>;
 }
 
+/** Chooses the nodes for one batch of probes. It may send the batch again after a failure. */
+export type ProbeRoute = (
+  send: (groups: readonly ProbeGroup[]) => Promise<readonly Probed[]>,
+) => Promise<readonly Probed[]>;
+
 /** The keys of a page. The last ones may still be dropped if the values are large. */
 export interface SelectedPage {
   readonly skipped: number;
@@ -110,7 +115,7 @@ export function selectingOf(query: Query): SelectingQuery | undefined {
 /** @throws `DECLINED` */
 export async function select(
   query: SelectingQuery,
-  groups: readonly ProbeGroup[],
+  route: ProbeRoute,
   slices: ProbeSlices,
   maxWork: number,
 ): Promise<SelectedPage> {
@@ -122,13 +127,18 @@ export async function select(
     { reverse: range.reverse, limit, shards },
     async (probes) => {
       if (selection.work > maxWork) throw DECLINED;
-      if (probes.length === 0) await slices.makeRoom();
-      const answers = await answerAll(groups, probes).catch((error: unknown) => {
-        // Any part of a failed round may have been read, so each probe counts as if it were full.
-        for (const probe of probes)
-          selection.work += workOf(probe, { count: probe.limit, tails: [] });
-        throw error;
-      });
+      if (probes.length === 0) {
+        await slices.pauseIfDue();
+        return [];
+      }
+      const answers = await route((groups) =>
+        answerAll(groups, probes).catch((error: unknown) => {
+          // Any part of a failed round may have been read, so each probe counts as if it were full.
+          for (const probe of probes)
+            selection.work += workOf(probe, { count: probe.limit, tails: [] });
+          throw error;
+        }),
+      );
       for (const [at, probe] of probes.entries())
         selection.work += workOf(probe, answers[at] as Probed);
       return answers;
