@@ -67,7 +67,8 @@ test.each(["import", "batch"])(
     ]
       .map((line) => JSON.stringify({ type: "put", ...line }))
       .join("\n");
-    expect(await titan([command], { stdin, client, ports: at(50) })).toMatchObject({ code: 0 });
+    const words = [command, "--accept-loss"];
+    expect(await titan(words, { stdin, client, ports: at(50) })).toMatchObject({ code: 0 });
     expect((await titan(["export"], { client })).stdout).toBe('{"key":"stored","value":"live"}\n');
   },
 );

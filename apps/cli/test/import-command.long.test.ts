@@ -157,10 +157,12 @@ describe("import", () => {
     await client.serve(ended);
   });
 
-  test("the later of two lines with the same key wins", async () => {
+  test("with --accept-loss, the later of two lines with the same key wins", async () => {
     const client = heldClient();
     const stdin = ["1", "2", "3"].map((value) => `{"key":"k","value":"${value}"}\n`).join("");
-    await client.serve(titan(["import"], { client, stdin: linesOf(10) + stdin + linesOf(10) }));
+    await client.serve(
+      titan(["import", "--accept-loss"], { client, stdin: linesOf(10) + stdin + linesOf(10) }),
+    );
     expect(client.done.filter((put) => put.startsWith("k="))).toEqual(["k=1", "k=2", "k=3"]);
     expect((await client.storedValue("k"))?.toString()).toBe("3");
   });
@@ -232,7 +234,9 @@ describe("a failing import", () => {
   test("names the line whose value the server refuses, and exits with 1", async () => {
     const client = heldClient();
     const stdin = `${linesOf(2)}{"key":"big","value":"refused"}\n${linesOf(2)}`;
-    const { code, stderr } = await client.serve(titan(["import"], { client, stdin }));
+    const { code, stderr } = await client.serve(
+      titan(["import", "--accept-loss"], { client, stdin }),
+    );
     expect(code).toBe(1);
     expect(stderr).toContain(
       "line 3: too large; 2 keys were written; those up to line 2 are among them\n",

@@ -146,7 +146,8 @@ test.each([
 async function readTable(bytes: Buffer, size: number): Promise<string[][] | string> {
   const chunks: Buffer[] = [];
   for (let at = 0; at < bytes.length; at += size) chunks.push(bytes.subarray(at, at + size));
-  const reader = createEntryReader({});
+  // The random keys may repeat.
+  const reader = createEntryReader({ acceptLoss: true });
   const rows: string[][] = [];
   try {
     for await (const { key, value } of reader.read(Readable.from(chunks))) {

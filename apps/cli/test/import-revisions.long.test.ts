@@ -20,7 +20,7 @@ test("import gives each key its own revision, and its last value", {
     { length: 2_000 },
     (_, at) => (at % 100 === 0 ? lineOf(at, "first") : "") + lineOf(at, "last"),
   );
-  await run("import", lines.join(""));
+  await run("import --accept-loss", lines.join(""));
   const revisions = new Set<number>();
   for await (const { value, revision } of cluster.client().entries()) {
     if (value === "last") revisions.add(revision);
@@ -28,6 +28,6 @@ test("import gives each key its own revision, and its last value", {
   expect(revisions.size).toBe(2_000);
 
   await run("keyspace create loose --quorum");
-  await run("import --keyspace loose", lines.slice(0, 10).join(""));
+  await run("import --accept-loss --keyspace loose", lines.slice(0, 10).join(""));
   expect((await cluster.client().quorum("loose").get("0")).values).toEqual(["last"]);
 });

@@ -100,11 +100,13 @@ test.each<[RegExp, string | Buffer, ImportOptions?]>([
   await expect(read(input, options)).rejects.toThrow(message);
 });
 
-test.each([
-  ['{"a":1,"a":2,"a":3}', "line 1, entry 2 and 1 more: the key occurs earlier"],
-  ["", "no entries"],
-])("the import reader warns about the input %s", async (input, text) => {
-  expect((await read(input)).warnings).toEqual([expect.stringContaining(text)]);
+test("the import reader warns about an empty input", async () => {
+  expect((await read("")).warnings).toEqual([expect.stringContaining("no entries")]);
+});
+
+test("accepted repeats of a key share one warning", async () => {
+  const { warnings } = await read('{"a":1,"a":2,"a":3}', { acceptLoss: true });
+  expect(warnings).toEqual([expect.stringContaining("line 1, entry 2 and 1 more: the key occurs")]);
 });
 
 test.each<[string, string, ImportOptions?]>([
@@ -113,6 +115,8 @@ test.each<[string, string, ImportOptions?]>([
   ['[{"key":"a","flags":42,"value":""}]', '"flags" is not imported', { format: "consul" }],
   ['{"id":1,"n":1}\n{"id":1,"n":2}', "not unique", { keyField: "id", wholeRecord: true }],
   ['{"key":"a","value":1}\n{"key":"a","value":2,"sibling":true}', "only the newest sibling"],
+  ['{"key":"a","value":1}\n{"key":"a","value":2}', "line 2: the key occurs earlier"],
+  ["key,value\na,1\nb,2\na,3", "line 4: the key occurs earlier"],
   ['{"key":"a","value":1,"sibling":true}', "does not follow"],
   ["key,,value\na,,1\nb,x,2", "line 3: column 2 has no heading"],
   ["key,value,expiresAtMs\na,1,1.8E+12", "may be rounded"],
@@ -226,7 +230,7 @@ test.each([
 test("the import reader parses exported lines after the first without the general JSON scanner", async () => {
   const scan = vi.spyOn(JsonScanner.prototype, "value");
   const input = '{"key":"k","value":"{\\"a\\":1}","expiresAtMs":1800000000000}\n'.repeat(100);
-  const { pairs } = await read(input, { format: "jsonl" });
+  const { pairs } = await read(input, { format: "jsonl", acceptLoss: true });
   expect([pairs.length, scan.mock.calls.length]).toEqual([100, 1]);
   scan.mockRestore();
 });

@@ -1,7 +1,7 @@
 /**
  * The streaming reader of `titan import`, `titan batch` and `bitcask load`. It decodes the input to
- * text (`text.ts`), detects its format, and yields its entries. On the way it collects warnings, such
- * as for duplicate keys.
+ * text (`text.ts`), detects its format, and yields its entries. On the way it refuses losses, such
+ * as by a repeated key, and collects warnings.
  */
 import { CollectionGuard, type EntryLister } from "./collection-guard.js";
 import { InputError, type Position } from "./input-error.js";
@@ -127,7 +127,7 @@ export class EntryReader {
     if (!this.#seen.has(key)) this.#seen.add(key);
     else if (entry.isSibling === true) return;
     else if (decoder.keyName === "key") {
-      decoder.warn("the key occurs earlier in the input; the last value is kept", entry);
+      decoder.lose("the key occurs earlier in the input, and only its last value is kept", entry);
     } else {
       decoder.lose("the key field is not unique, so only the last record of a key is kept", entry);
     }
