@@ -1,10 +1,11 @@
-/** An adapter touches only its own keys, with each version of Keyv and with unstorage. */
+/** An adapter touches only its own keys, with each version of Keyv, unstorage and Level. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Bitcask } from "@titan/bitcask";
 import { KeyvBitcask } from "@titan/bitcask/keyv";
+import { BitcaskLevel } from "@titan/bitcask/level";
 import { bitcaskDriver } from "@titan/bitcask/unstorage";
 import { KeyvTitan } from "@titan/client/keyv";
 import { createTestServer } from "@titan/client/testing";
@@ -232,3 +233,25 @@ test("a driver owns the keys of a directory only while it alone uses that", asyn
   await app.setItem("k", "1");
   for (const driver of [cache, shared]) await expect(driver.clear()).rejects.toThrow("ownsAllKeys");
 });
+
+test.each([false, true])(
+  "Level's clear leaves out collections and queues (shared: %s)",
+  async (shared) => {
+    const directory = newDirectory();
+    {
+      await using db = await Bitcask.open(directory, { values: "string" });
+      await addRecordAndJob(db);
+    }
+    await using level = new BitcaskLevel(directory, { shared });
+    const managed = await level.keys().all();
+    const others = async () => (await level.keys().all()).filter((key) => !managed.includes(key));
+    for (const key of LOOKALIKES) await level.put(key, "1");
+    await level.clear({ limit: 0 });
+    await level.clear({ gte: "app", limit: 1 });
+    expect(await others()).toEqual(LOOKALIKES.filter((key) => key !== "users$"));
+    await level.clear({ reverse: true, limit: 2 });
+    expect(await others()).toEqual(["a#definition"]);
+    await level.clear();
+    expect(await level.keys().all()).toEqual(managed);
+  },
+);

@@ -1,4 +1,4 @@
-import { Clears } from "@titan/kv-common";
+import { Clears, ManagedKeys } from "@titan/kv-common";
 import {
   type AbstractChainedBatch,
   type AbstractClearOptions,
@@ -69,6 +69,9 @@ const SHARED_MANIFEST = {
   getSync: false,
   additionalMethods: { sync: true, merge: true },
 };
+
+/** Each key of a collection or queue has this byte. */
+const HASH = 0x23;
 
 export interface ReadRequest extends SnapshotRequest {
   readonly valueEncoding: LevelFormat;
@@ -312,12 +315,12 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
 
   protected async _clear(options: ClearRequest): Promise<void> {
     const limit = options.limit < 0 ? undefined : options.limit;
-    const scan = { ...toScanOptions(options), limit, consistent: false };
+    const scan = { ...toScanOptions(options), limit: undefined, consistent: false };
     const fence = this.#useSync(() => toTextRange(scan));
     // A limit counts only the keys that reads see.
     const selection = limit === undefined ? forDeletion(scan) : scan;
     const clear = (store: LevelStore): Promise<void> =>
-      deleteKeys(store, sourceOf(store, options).keys(selection), {
+      deleteKeys(store, ownKeys(store, sourceOf(store, options).keys(selection), limit), {
         sync: toSyncMode(options.sync),
         maxBatchBytes: this.#options.maxBatchBytes,
       });
@@ -396,6 +399,22 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
     } catch (error) {
       throw toLevelError(error);
     }
+  }
+}
+
+/** The first `limit` of the keys that belong to no collection or queue. */
+async function* ownKeys(
+  store: LevelStore,
+  keys: AsyncIterable<Uint8Array>,
+  limit: number = Number.POSITIVE_INFINITY,
+): AsyncGenerator<Uint8Array> {
+  if (limit === 0) return;
+  const managed = new ManagedKeys((key) => store.get(key));
+  let count = 0;
+  for await (const key of keys) {
+    if (key.includes(HASH) && (await managed.has(key))) continue;
+    yield key;
+    if (++count >= limit) return;
   }
 }
 

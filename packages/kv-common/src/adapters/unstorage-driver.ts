@@ -1,4 +1,5 @@
 /** The drivers for unstorage 1. They fit its `Driver` interface by shape, without importing it. */
+import { isUtf8 } from "node:buffer";
 import { isAnyArrayBuffer } from "node:util/types";
 import {
   checkOptions,
@@ -16,6 +17,7 @@ import { mapList } from "../calls/map-list.js";
 import { utf8ToBytes } from "../values/values.js";
 import { Clears } from "./clears.js";
 import { ManagedKeys } from "./managed-keys.js";
+import { MAX_WATCHED_KEYS, WatchedKeys } from "./watched-keys.js";
 
 export interface CallSettings {
   /** Seconds that the value lives; 0 is no expiry, as with unstorage's other drivers. */
@@ -67,6 +69,7 @@ export interface DriverMethods {
 export type WatchCallback = (event: "update" | "remove", key: string) => unknown;
 
 const WARNING = "TitanUnstorageWarning";
+const MISSED_REMOVALS = `an unstorage watch of more than ${MAX_WATCHED_KEYS} keys fell behind, and may have missed removals`;
 
 const assertNoneIgnored = unsupportedOptionCheck(
   "setItem()",
@@ -259,9 +262,10 @@ async function watchKeys(
   const notify = guardListener("an unstorage watch callback", callback);
   // A key that is not UTF-8 cannot be one of unstorage's.
   const onError = (): void => {};
-  const begin = () =>
+  const begin = (initial: boolean) =>
     client.watch({
       prefix,
+      initial,
       keysOnly: true,
       signal,
       onError,
@@ -269,11 +273,18 @@ async function watchKeys(
     });
   // A failed lookup must not end the watch, and a needless event does less harm than a missed one.
   const isManaged = (key: string): Promise<boolean> => managed.has(key).catch(() => false);
-  const report = async (event: KeyWatchEvent): Promise<void> => {
-    if (event.type === "progress" || (await isManaged(event.key)) || signal.aborted) return;
-    notify(event.type === "put" ? "update" : "remove", event.key.slice(prefix.length));
+  const known = new WatchedKeys();
+  const emit = (type: "update" | "remove", key: string): void => {
+    if (type === "update") known.add(key);
+    else known.delete(key);
+    if (!signal.aborted) notify(type, key.slice(prefix.length));
   };
-  const first = begin();
+  const report = async (event: KeyWatchEvent): Promise<void> => {
+    if (event.type === "progress") for (const key of known.endListing()) emit("remove", key);
+    else if (!(await isManaged(event.key)))
+      emit(event.type === "put" ? "update" : "remove", event.key);
+  };
+  const first = begin(false);
   watches.add(stop);
   try {
     for (let isBegun = false; !isBegun;) {
@@ -281,21 +292,23 @@ async function watchKeys(
       isBegun = value === undefined || value.type === "progress";
       if (value !== undefined) await report(value);
     }
+    await noteStoredKeys(client, prefix, isManaged, known);
   } catch (error) {
+    stop.abort();
     watches.delete(stop);
     throw error;
   }
   const follow = async (): Promise<void> => {
-    for (let watch = first; ; watch = begin()) {
+    for (let watch = first; ; watch = begin(true)) {
       try {
         for await (const event of watch) await report(event);
         return;
       } catch (error) {
         const { kind } = classifyError(error);
         if (signal.aborted || kind === "closed") return;
-        // unstorage has no way to report missed changes, so the watch begins again from now.
         if (kind === "compacted") {
-          process.emitWarning("an unstorage watch fell behind and missed changes", WARNING);
+          known.beginListing();
+          if (known.isPartial) process.emitWarning(MISSED_REMOVALS, WARNING);
           continue;
         }
         process.emitWarning(
@@ -308,4 +321,22 @@ async function watchKeys(
   };
   void follow().finally(() => watches.delete(stop));
   return () => stop.abort();
+}
+
+async function noteStoredKeys(
+  store: KeyValueStore<string>,
+  prefix: string,
+  isManaged: (key: string) => Promise<boolean>,
+  known: WatchedKeys,
+): Promise<void> {
+  const byteKeys = store.view({ keys: "bytes" });
+  let count = 0;
+  for await (const bytes of continuingScan<Uint8Array>((gt) => byteKeys.keys({ prefix, gt }))) {
+    if (++count > MAX_WATCHED_KEYS) {
+      known.isPartial = true;
+      return;
+    }
+    const key = Buffer.from(bytes).toString();
+    if (isUtf8(bytes) && !(await isManaged(key))) known.add(key);
+  }
 }

@@ -5,9 +5,16 @@
  */
 
 import { schemasAt } from "../schema-fields.js";
-import { conform } from "../standard-schema.js";
+import { conform, isStandardSchema } from "../standard-schema.js";
 import { attempt } from "../value-parts.js";
-import { type Definition, definitionOf, isFrom, isZod4, type Schema } from "./definitions.js";
+import {
+  type ArkNode,
+  type Definition,
+  definitionOf,
+  isFrom,
+  isZod4,
+  type Schema,
+} from "./definitions.js";
 import { featuresOf, fieldSchema } from "./structure.js";
 
 /**
@@ -43,6 +50,29 @@ export function hasRecordChecks(schema: Schema): boolean {
  */
 export function declaresDefault(schema: Schema, steps: readonly string[]): Answer {
   return isZod4(schema) ? inZod(schema, steps) : inValibot(schema, steps);
+}
+
+/**
+ * Whether some branch of a schema of ArkType or zod 3 declares a default at `steps`. Such a schema
+ * may fill in further fields, so false rules nothing out. It calls a default function of zod 3.
+ */
+export function showsDefault(schema: Schema, steps: readonly string[]): boolean {
+  if (isFrom("arktype", schema)) return inArkType(Object(schema).json, steps);
+  return isFrom("zod", schema) && schemasAt(schema, steps).some(fillsMissingValue);
+}
+
+/** @param node a part of an ArkType schema's `json`. A union is an array, and a pipe has `morphs`. */
+function inArkType(node: unknown, steps: readonly string[]): boolean {
+  const [step, ...rest] = steps;
+  if (step === undefined) return false;
+  if (Array.isArray(node)) return node.some((one) => inArkType(one, steps));
+  const { morphs, sequence, required = [], optional = [], index = [] }: ArkNode = Object(node);
+  if (morphs !== undefined) return inArkType(morphs, steps);
+  if (step === "[]") return inArkType(sequence, rest);
+  const fields = [...required, ...optional].filter(({ key }) => key === step);
+  return [...fields, ...index].some((field) =>
+    rest.length === 0 ? (field.default ?? null) !== null : inArkType(field.value, rest),
+  );
 }
 
 /** Whether no transform or fallback applies to the object at `steps`, or to anything around it. */
@@ -153,6 +183,8 @@ function inValibot(schema: (Schema & Definition) | undefined, steps: readonly st
     const isConstant = typeof schema.default !== "function";
     return isConstant ? fillsMissingValue(schema) : schema.type !== "nullable";
   }
+  const later: readonly unknown[] = schema.pipe?.slice(1) ?? [];
+  if (later.filter(isStandardSchema).some((one) => inValibot(one, steps))) return true;
   const answer = inValibotParts(schema, step, rest);
   const mayChangeIt =
     schema.fallback !== undefined ||
@@ -175,6 +207,7 @@ function inValibotParts(def: Definition, step: string, rest: readonly string[]):
     default: {
       const part = step === "[]" ? def.item : def.entries?.[step];
       if (part !== undefined || def.entries !== undefined) return inValibot(part, rest);
+      if (def.type === "record" && rest.length > 0) return inValibot(def.value, rest) || undefined;
       return VALIBOT_SCALARS.includes(def.type) ? false : undefined;
     }
   }

@@ -32,6 +32,26 @@ export interface Definition extends Partial<Record<Link | Content, Schema>> {
   "~run"?(input: { value: unknown }, config: object): { readonly value: unknown };
 }
 
+/** A node of an ArkType schema, as its property `json` describes it. */
+export interface ArkNode {
+  readonly domain?: unknown;
+  readonly unit?: unknown;
+  readonly morphs?: unknown;
+  readonly sequence?: unknown;
+  readonly undeclared?: string;
+  readonly required?: readonly ArkField[];
+  readonly optional?: readonly ArkField[];
+  /** The fields of any name. They have no `key`. */
+  readonly index?: readonly ArkField[];
+}
+
+interface ArkField {
+  readonly key?: string;
+  readonly value: unknown;
+  /** For a function, its name in ArkType's registry. */
+  readonly default?: unknown;
+}
+
 export interface Schema extends StandardSchema {
   // Only zod has these. Its definition is `def` in version 4, and `_def` in version 3.
   readonly def?: Definition;

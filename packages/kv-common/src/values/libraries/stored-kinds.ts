@@ -3,7 +3,14 @@
  * no function of the program, such as a default.
  */
 import { attempt } from "../value-parts.js";
-import { type Definition, definitionOf, isFrom, isZod4, type Schema } from "./definitions.js";
+import {
+  type ArkNode,
+  type Definition,
+  definitionOf,
+  isFrom,
+  isZod4,
+  type Schema,
+} from "./definitions.js";
 import { partOf } from "./structure.js";
 
 /**
@@ -23,18 +30,6 @@ interface Details extends Definition {
   readonly literal?: unknown;
   readonly unknownKeys?: string;
   readonly coerce?: boolean;
-}
-
-/** A node of an ArkType schema, as its property `json` describes it. */
-interface ArkNode {
-  readonly domain?: unknown;
-  readonly unit?: unknown;
-  readonly morphs?: unknown;
-  readonly sequence?: unknown;
-  readonly index?: unknown;
-  readonly undeclared?: string;
-  readonly required?: readonly { readonly key: string; readonly value: unknown }[];
-  readonly optional?: ArkNode["required"];
 }
 
 const SCALARS = new Map<unknown, StoredKind>([
