@@ -185,6 +185,21 @@ test("a default that follows the clock by seconds is stored once it has changed"
   expect(await bare.get(1)).toEqual(shown);
 });
 
+test("a read-only transaction refuses the current time that a migration has not stored", async () => {
+  const { db } = await openStore();
+  const older = await openCollection(db, "users", { key: "id" });
+  const migrations = [allow("stamp", (user) => ({ at: Date.now(), ...user }))];
+  const users = await openCollection(db, "users", { key: "id", migrations });
+  const read = (id: number) => db.transaction((tx) => users.in(tx).get(id), { readOnly: true });
+  for (let id = 0; id < 20; id++) {
+    await older.put({ id });
+    await expect(read(id)).rejects.toMatchObject({ code: "COLLECTION_DECODE_FAILED" });
+  }
+  const stamped = { id: 20, at: Date.now() };
+  await older.put(stamped);
+  expect(await read(20)).toEqual(stamped);
+});
+
 test("a read-only program is refused until the migration that the error names has run", async () => {
   const ports = { fileSystem: new MemoryFileSystem() };
   const migrations = [allow("store-defaults", (record) => record)];

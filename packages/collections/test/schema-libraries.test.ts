@@ -113,6 +113,12 @@ test.each<[string, StandardSchema]>([
   expect(defaultReaders(schema, ["plan"])).toEqual([]);
 });
 
+test("a default is found in the values of Valibot's record", () => {
+  const schema = v.record(v.string(), v.object({ unit: v.optional(v.string(), "EUR") }));
+  expect(declaresDefault(schema, ["net", "unit"])).toBe(true);
+  expect(declaresDefault(schema, ["net"])).toBeUndefined();
+});
+
 test("a default function is found without being called", () => {
   const nextId = vi.fn(() => 1);
   const schemas: StandardSchema[] = [

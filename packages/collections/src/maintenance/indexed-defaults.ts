@@ -10,6 +10,7 @@ import {
   hasKnownStructure,
   hasRecordChecks,
   type StandardSchema,
+  showsDefault,
   storedKindsAt,
 } from "@titan/kv-common";
 import { fieldsReadBy } from "../format/conditions.js";
@@ -63,7 +64,7 @@ export async function findDefaults(
   const answers = indexed.paths.map((path) =>
     hasKnownStructure(schema)
       ? declaresDefault(schema, stepsOf(path))
-      : definitions.last && codec.description.fills(path),
+      : definitions.last && (showsDefault(schema, stepsOf(path)) || codec.description.fills(path)),
   );
   const pathsWith = (answer: boolean | undefined): string[] =>
     indexed.paths.filter((_, at) => answers[at] === answer);

@@ -109,7 +109,7 @@ function hasChanged({ codec, wallClockMs }: Context, first: FirstValue): boolean
   return record !== undefined && contentOf(valueAt(record, first.path)) !== first.content;
 }
 
-function awaitNextMillisecond({ wallClockMs }: Context): void {
+export function awaitNextMillisecond({ wallClockMs }: Context): void {
   const startMs = wallClockMs();
   let reads = 0;
   while (wallClockMs() === startMs && reads < MAX_CLOCK_READS) reads++;

@@ -20,7 +20,8 @@ import {
   readLeniently,
   type TextTransaction,
 } from "../context/context.js";
-import { decodeWithDefaults } from "../context/generated-defaults.js";
+import { showsCurrentTime } from "../context/current-times.js";
+import { awaitNextMillisecond, decodeWithDefaults } from "../context/generated-defaults.js";
 import { type Scope, storeScope } from "../context/scopes.js";
 import { migrateRecords, type Replaced } from "./writes.js";
 
@@ -75,7 +76,10 @@ function generatedFields(context: Context, text: string, id: string): string[] {
   if (!codec.lacksMigrations(text))
     return decodeWithDefaults(context, text, id).generated.map(([name]) => name as string);
   const read = (): Fields => codec.toData(codec.decode(text, id)) as Fields;
-  const [first, second] = [read(), read()];
+  const first = read();
+  // A migration that reads the clock repeats its result within one millisecond.
+  if (showsCurrentTime(JSON.stringify(first), text)) awaitNextMillisecond(context);
+  const second = read();
   return Object.keys(first).filter(
     (name) => JSON.stringify(first[name]) !== JSON.stringify(second[name]),
   );
