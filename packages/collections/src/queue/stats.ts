@@ -3,18 +3,20 @@ import type { CallOptions, TitanStore } from "@titan/kv-common";
 import type { QueueStats } from "./api.js";
 import type { QueueContext } from "./queue-context.js";
 
-type JobRange = CallOptions & { readonly lt?: string; readonly gte?: string };
+type JobRange = CallOptions & { readonly lt?: string };
 
 export async function readStats(context: QueueContext, call?: CallOptions): Promise<QueueStats> {
   await context.clusterTime?.update(call);
   const bound = context.keys.dueBound();
-  const [oldestWaitMs, due, delayedOrRunning, dead] = await Promise.all([
+  const [oldestWaitMs, dueKeys, jobs, dead] = await Promise.all([
     readOldestWaitMs(context, { ...call, lt: bound }),
     countJobs(context, { ...call, lt: bound }),
-    countJobs(context, { ...call, gte: bound }),
+    countJobs(context, call),
     countDeadLetters(context, call),
   ]);
-  return { due, delayedOrRunning, dead, oldestWaitMs };
+  // A claim moves a job across the bound, so separate counts of the two sides could both miss it.
+  const due = Math.min(dueKeys, jobs);
+  return { due, delayedOrRunning: jobs - due, dead, oldestWaitMs };
 }
 
 export async function countJobs({ store, keys }: QueueContext, jobs?: JobRange): Promise<number> {

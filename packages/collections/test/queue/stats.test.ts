@@ -35,6 +35,28 @@ test("stats counts each kind of job from the keys alone", async () => {
   expect(calls).toEqual(new Set(["count", "keys"]));
 });
 
+test.each([1, 2])("stats counts a job once if it is claimed before count %i", async (late) => {
+  const { db, advance } = await manualStore();
+  const queue = await openQueue(db, "q");
+  await queue.add("job");
+  const claimed = gate();
+  let counts = 0;
+  const monitor = await openQueue(
+    intercepted(db, (method, call) =>
+      method === "count" && ++counts === late ? claimed.opened.then(call) : call(),
+    ),
+    "q",
+  );
+  const stats = monitor.stats();
+  await advance(0);
+  startWorker(queue, () => {
+    claimed.open();
+    return gate().opened;
+  });
+  const { due, delayedOrRunning } = await stats;
+  expect([counts, due + delayedOrRunning]).toEqual([2, 1]);
+});
+
 test("discard deletes one dead letter with its error, and never a job", async () => {
   const { db } = await manualStore();
   const queue = await openQueue(db, "q", { backoffMs: [] });
