@@ -163,7 +163,8 @@ const STORE = {
 async function startServer(name, ...flags) {
   const server = start(
     scriptOf("node", "titan-node"),
-    ...["--data-dir", name, "--shards", "2", ...flags],
+    // The default Raft port follows the client port, and another program may be using it.
+    ...["--data-dir", name, "--shards", "2", "--raft-addr", "127.0.0.1:0", ...flags],
   );
   await lineOf(server, /"dataDir"/);
   return server;
