@@ -34,12 +34,12 @@ export async function openService<State extends object, Command, Result>(
   options: ServiceOptions<State, Command, Result>,
 ): Promise<Service<State, Command, Result>> {
   const settings = resolveOptions(options);
-  const { nodeId, cluster, tls, listen = settings.address } = settings;
+  const { nodeId, cluster, tls, insecure, listen = settings.address } = settings;
   const ports = { ...nodePorts(), ...nodeHostPorts() };
   const tcp = { nodeId, cluster, listen, ports };
   const deps = {
     ports,
-    transport: new TcpTransport(tcp, tls && { tls }),
+    transport: new TcpTransport(tcp, { insecure, ...(tls && { tls }) }),
     identify: explained((address) => identify(tcp, tls, address)),
     freeBytesOf: nodeFreeBytes,
   };

@@ -47,8 +47,13 @@ export interface ServiceOptions<State, Command, Result> {
   readonly listen?: string | undefined;
   /** Members with another name are refused. @default "service" */
   readonly cluster?: string | undefined;
-  /** With `ca`, `cert` and `key`, mutual TLS. @default none: anybody can act as a member */
+  /** With `ca`, `cert` and `key`, mutual TLS, which is required beyond loopback. @default none */
   readonly tls?: TcpTlsOptions | undefined;
+  /**
+   * States that every machine of the network is trusted, so that this member may listen beyond
+   * loopback without mutual TLS. Whoever reaches it can then act as a member. @default false
+   */
+  readonly insecure?: boolean | undefined;
   /** With a `state` codec, each call decodes the whole state. @default JSON for all three */
   readonly codecs?: {
     readonly state?: ServiceCodec<State>;
@@ -89,6 +94,7 @@ const NAMES: OptionNames<AnyOptions> = {
   listen: true,
   cluster: true,
   tls: true,
+  insecure: true,
   codecs: true,
   timeoutMs: true,
   joinTimeoutMs: true,

@@ -16,6 +16,7 @@ import { type NodeId, toNodeId } from "../core/ids.js";
 import { closedError, noPeerError, transportError } from "./errors.js";
 import { TcpAcceptor } from "./tcp-acceptor.js";
 import { toHostPort } from "./tcp-address.js";
+import { checkExposure } from "./tcp-exposure.js";
 import type { TcpFault } from "./tcp-faults.js";
 import type { Hello, Verdict } from "./tcp-handshake.js";
 import {
@@ -52,9 +53,13 @@ export class TcpTransport implements Transport {
   #state: "new" | "starting" | "running" | "closed" = "new";
   #cancelBeat: () => void = () => undefined;
 
-  /** @throws RangeError for an option out of range and an address that cannot be read */
+  /**
+   * @throws RangeError for an option out of range, an address that cannot be read, and one beyond
+   *   loopback without mutual TLS
+   */
   constructor(deps: TcpTransportDeps, options: TcpTransportOptions = {}) {
     this.#context = toTcpContext(deps, options);
+    checkExposure(deps.listen, options);
     this.#acceptor = new TcpAcceptor(this.#context, {
       checkHello: (hello) => this.#checkHello(hello),
       onAgreed: (purpose, agreed) => this.#peer(agreed.peer).accept(purpose, agreed),
