@@ -18,6 +18,8 @@ import type { Caller } from "./caller.js";
 import type { HistoryPlaces, Repeats } from "./history-places.js";
 import { READ } from "./retry-policies.js";
 
+const DEFAULT_KEYSPACE_NUMBER = 1;
+
 /** One frame of a watch: changes in order within each shard, or only progress. */
 export interface ChangeGroup {
   readonly changes: readonly Change[];
@@ -235,7 +237,16 @@ class WatchRun {
   #restart(): WatchRequest {
     const { revisions: from, keyspace: keyspaceNumber } = this.#places;
     this.#repeats = this.#places.repeats();
-    return { ...this.#request, from, keyspaceNumber };
+    return { ...this.#request, from, keyspaceNumber: keyspaceNumber ?? this.#impliedKeyspace() };
+  }
+
+  /**
+   * A position learns its cluster and its keyspace together, and omits only the default keyspace.
+   * A watch of another keyspace states that origin, so that the server refuses the position.
+   */
+  #impliedKeyspace(): number | undefined {
+    const isForeign = this.#places.cluster !== undefined && !isDefault(this.#request.keyspace);
+    return isForeign ? DEFAULT_KEYSPACE_NUMBER : undefined;
   }
 
   /** Moves the position past a frame. @returns undefined if all its changes were delivered before */

@@ -300,6 +300,31 @@ export const WATCHES: readonly Behaviour[] = [
     gives: ["CLIENT_NOT_FOUND", "CLIENT_COMPACTED"],
   },
   {
+    title: "a position of the default keyspace is refused by another keyspace, and the reverse",
+    async run({ client, prefix }) {
+      await client.admin.createKeyspace(`${prefix}a`);
+      const views = [client, client.keyspace("default"), client.keyspace(`${prefix}a`)];
+      const ends: string[][] = [];
+      for (const origin of views) {
+        await using watch = origin.watch({ prefix });
+        await begun(watch);
+        const from = JSON.parse(JSON.stringify(watch.position)) as typeof watch.position;
+        const resumed = views.map(async (view) => {
+          await using events = view.watch({ prefix, from });
+          const end = (await endOf(events.next())) as { readonly code?: string };
+          return end.code ?? "resumed";
+        });
+        ends.push(await Promise.all(resumed));
+      }
+      return ends;
+    },
+    gives: [
+      ["resumed", "resumed", "CLIENT_COMPACTED"],
+      ["resumed", "resumed", "CLIENT_COMPACTED"],
+      ["CLIENT_COMPACTED", "CLIENT_COMPACTED", "resumed"],
+    ],
+  },
+  {
     title: "a watch tells its position again and again while nothing happens",
     async run({ client, prefix }) {
       await using watch = client.watch({ prefix, progressIntervalMs: 100 });
