@@ -74,6 +74,18 @@ test.each([false, true])(
   },
 );
 
+test("on another shard, a request under a used write ID has its own answer, and is applied once", async () => {
+  const { router } = await openMachineRouter();
+  const send = await sessionOf(() => router, IDLE_MS);
+  const other = KEYS.find((one) => router.shardOf(one) !== router.shardOf(key));
+  for (const _attempt of ["first", "retry"]) {
+    expect(await send(1, "increment", { key, delta: 1 })).toMatchObject({ value: 1 });
+    expect(await send(1, "increment", { key: other, delta: 5 })).toMatchObject({ value: 5 });
+  }
+  expect(await send(2, "increment", { key, delta: 1 })).toMatchObject({ value: 2 });
+  expect(await send(3, "increment", { key: other, delta: 1 })).toMatchObject({ value: 6 });
+});
+
 test("a reserved write ID cannot be reused on any shard, and an invalid request does not reserve its ID", async () => {
   const { add } = await setUp();
   await expect(add(1, Buffer.alloc(0), true)).rejects.toMatchObject({ code: "KEY_EMPTY" });
