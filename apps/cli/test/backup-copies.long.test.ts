@@ -87,16 +87,23 @@ test("a node started from an older disk copy continues a backup series without d
   expect(readdirSync(path("nightly"))).toEqual(expect.arrayContaining(dated));
 });
 
-test("doctor reports a backup on the wrong disk, until the right one is back", async () => {
+test("a new backup replaces a missing one only on request, and doctor reports swapped backups", async () => {
   const { path, start } = newHost();
   const { client, follow, titan } = await start("data");
   const feed = async () => (await client.status()).cluster?.backups?.continuous[0];
   const { id } = await follow();
   renameSync(path("live"), path("share"));
-  await follow(async () => (await feed())?.replacedId === id);
-  expect(await titan("doctor")).toContain("may be on the wrong disk");
-  rmSync(path("live"), { recursive: true });
+  const refusal = await follow().then(JSON.stringify, String);
+  const [, forget = "", record = ""] = /run `titan (.*)` and remove (.*)/.exec(refusal) ?? [];
+  expect(await titan(forget)).toMatch(/^0: /);
+  rmSync(record, { recursive: true });
+  const { id: newId } = await follow(async () => (await feed())?.id !== undefined);
+  renameSync(path("live"), path("second"));
   renameSync(path("share"), path("live"));
   await follow(async () => (await feed())?.id === id);
+  expect(await titan("doctor")).toContain("may be on the wrong disk");
+  rmSync(path("live"), { recursive: true });
+  renameSync(path("second"), path("live"));
+  await follow(async () => (await feed())?.id === newId);
   expect(await titan("doctor")).not.toContain("wrong disk");
 });

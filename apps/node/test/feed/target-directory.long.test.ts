@@ -11,7 +11,13 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { TitanClient } from "@titan/client";
-import { type FollowOptions, followBackup, restore, verifyFeed } from "@titan/client/backup";
+import {
+  type FollowOptions,
+  type FollowProgress,
+  followBackup,
+  restore,
+  verifyFeed,
+} from "@titan/client/backup";
 import { withTemporaryDirectory } from "@titan/testkit";
 import { expect, test, vi } from "vitest";
 import { TestCluster } from "../../src/testing/test-cluster.js";
@@ -19,6 +25,10 @@ import { TestCluster } from "../../src/testing/test-cluster.js";
 vi.setConfig({ testTimeout: 180_000 });
 
 const NOBODY = 65_534;
+const UNMOUNTED = {
+  code: "BACKUP_MISMATCH",
+  message: expect.stringContaining("check that its volume is mounted"),
+};
 const namesIn = (path: string) => readdirSync(path, { recursive: true, encoding: "utf8" });
 
 class Host {
@@ -95,16 +105,35 @@ test("a continuous backup writes nothing to the mount point of an unmounted volu
     expect(await host.client.keyspace("copy").get("meanwhile")).toBe("1");
   }));
 
-test("a continuous backup that starts before its volume is mounted warns, and leaves the real backup intact", () =>
+test("a continuous backup refuses to start before its volume is mounted, and continues afterwards", () =>
   withHost(async (host) => {
-    await (await host.follow()).stop();
-    const names = namesIn(host.feed);
+    const { id } = (await (await host.follow()).stop()) as FollowProgress;
+    // Only the spool remembers the backup now.
+    await host.client.alter.forgetBackups();
     host.mount("empty");
+    const spool = join(host.directory, "spool");
+    await expect(followBackup(host.client, host.feed, { spool })).rejects.toMatchObject(UNMOUNTED);
+    expect(namesIn(join(host.directory, "empty"))).toEqual([]);
+    host.mount("volume");
+    expect(await (await host.follow()).stop()).toMatchObject({ id, isRestorable: true });
+  }));
+
+test("the cluster remembers a backup for a follower with a new spool, until it is forgotten", () =>
+  withHost(async (host) => {
     const follower = await host.follow();
-    expect(host.warnings).toContainEqual(expect.stringContaining("the right volume is mounted"));
-    await follower.betweenCuts(() => host.mount("volume"));
-    expect(await follower.stop()).toMatchObject({ code: "BACKUP_MISMATCH" });
-    expect(namesIn(host.feed)).toEqual(names);
+    const reported = async () => (await host.client.status()).cluster?.backups?.continuous[0]?.id;
+    const id = await vi.waitUntil(reported, 60_000);
+    await follower.stop();
+    host.mount("empty");
+    const spool = join(host.directory, "new-spool");
+    for (const _restart of [1, 2])
+      await expect(followBackup(host.client, host.feed, { spool })).rejects.toMatchObject(
+        UNMOUNTED,
+      );
+    expect(namesIn(join(host.directory, "empty"))).toEqual([]);
+    await host.client.alter.forgetBackups(host.feed);
+    const second = (await (await host.follow({ spool })).stop()) as FollowProgress;
+    expect([second.isRestorable, second.id === id]).toEqual([true, false]);
   }));
 
 test.runIf(process.geteuid?.() === 0)(

@@ -26,6 +26,7 @@ import { BackupFollower, type Timing } from "./backup-follower.js";
 import { checkCluster } from "./cut-writer.js";
 import { FeedStore } from "./feed-store.js";
 import { toStorage } from "./location.js";
+import { checkNeverUsed } from "./missing-backup.js";
 import { openWhileSpooling } from "./offline-start.js";
 import { guardTarget } from "./target-guard.js";
 import type { FeedIdentity } from "./types.js";
@@ -87,7 +88,7 @@ export async function followBackup(
     known = await FeedStore.open(copy, options.encryptionKey).catch(() => undefined);
     const warn = async (message: string) => options.onWarning?.(message);
     const deps = known && { ...spoolOf(known), clock: calls.clock, signal: end.signal, warn };
-    const open = () => openOrCreate(calls, storage, options);
+    const open = () => openOrCreate(calls, storage, options, known);
     const store = await (deps
       ? openWhileSpooling(calls, deps, { ...options, ...timing }, open)
       : open());
@@ -97,8 +98,7 @@ export async function followBackup(
         `this backup may be going to the wrong disk: ${storage.location} had the backup ${replacedId} at the last run, and now has ${store.identity.id}. If you did not replace it, stop the follower and check that the right volume is mounted`,
       );
     }
-    // The local copy of the header is needed only to start during an outage, so a failure is
-    // ignored.
+    // A running follower does not need the local copy of the header, so a failure is ignored.
     await copy.write(FEED_FILE, await store.header()).catch(() => {});
     const target = guardTarget(store, calls.clock);
     follower = new BackupFollower(calls, target, options, timing, spoolOf(store));
@@ -160,6 +160,7 @@ async function openOrCreate(
   calls: ClusterCalls,
   storage: BackupStorage,
   options: FollowOptions,
+  known: FeedStore | undefined,
 ): Promise<FeedStore> {
   const { encryptionKey, keyspaces, prefix } = options;
   const selection = toSelection({ keyspaces, prefix });
@@ -168,6 +169,7 @@ async function openOrCreate(
   if (store === undefined) await checkEmpty(storage);
   await checkEncryption(calls, options);
   if (store === undefined) {
+    await checkNeverUsed(calls, storage, known);
     const clusterId = await probeCluster(calls, selection);
     const identity = { id: randomHex(calls.random, 32), clusterId, selection, access };
     await FeedStore.create(storage, encryptionKey, identity);

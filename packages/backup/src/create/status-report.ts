@@ -1,7 +1,7 @@
 /** Reports backups to the cluster, for metrics and `doctor`. A failure to report is ignored. */
 
 import { reasonOf, waitFor } from "@titan/platform";
-import type { ReportBackupRequest } from "@titan/proto";
+import type { GetStatusResponse, ReportBackupRequest } from "@titan/proto";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import { hasCode, isBackupError, kindOf } from "../model/errors.js";
 import type { FollowProgress } from "../model/feed-options.js";
@@ -99,9 +99,8 @@ export async function reportFailedStart(
   error: unknown,
 ): Promise<void> {
   if (!isBackupError(error)) return;
-  const target = location.slice(-MAX_TARGET_LENGTH);
   const status = await calls.read("getStatus", {}, { timeoutMs: TIMEOUT_MS }).catch(() => {});
-  const before = status?.cluster?.backups?.continuous.find((feed) => feed.target === target);
+  const before = status ? reportedFeed(status, location) : undefined;
   if (status === undefined || (before === undefined && !hasRun)) return;
   // Another follower may be running, and its report must stay.
   if (before !== undefined && !before.silent && !before.failed) return;
@@ -117,6 +116,12 @@ export async function reportFailedStart(
   const { lagMs = 0, gaps = 0, lastGapAgeMs } = before ?? {};
   const lastGapMs = lastGapAgeMs === undefined ? undefined : calls.wallMs() - lastGapAgeMs;
   await reportFailure(calls, { location, lagMs, gaps, lastGapMs }, error);
+}
+
+/** What the cluster remembers of the continuous backup at `location`. */
+export function reportedFeed({ cluster }: GetStatusResponse, location: string) {
+  const target = location.slice(-MAX_TARGET_LENGTH);
+  return cluster?.backups?.continuous.find((feed) => feed.target === target);
 }
 
 function statusOf(calls: ClusterCalls, { location, lagMs, gaps, lastGapMs }: Saved): FeedReport {
