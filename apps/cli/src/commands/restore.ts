@@ -80,8 +80,8 @@ export function registerRestore(program: CliCommand): void {
 }
 
 const RESTORE_HELP = `
-It restores all keyspaces, unless --keyspace names some (a,b). The target must be empty,
-unless you pass --only-missing, --into or --replace, which suit a cluster that is in use.
+It restores all keyspaces, unless --keyspace names some (a,b). They must be empty, also with
+--prefix, unless you pass --only-missing, --into or --replace, which suit a cluster that is in use.
 Changes to a collection that already has data, or to an existing queue, are refused.
 --timeout applies to each call, and is 30s by default.
 If access control was on, call with the token of an administrator of the original cluster, or

@@ -1,14 +1,15 @@
-/** The keyspaces of a whole restore refuse calls until it has finished or is abandoned. */
+/** The keyspaces of a restore refuse calls until it has finished or is abandoned. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { TitanClient } from "@titan/client";
+import { type Interceptor, TitanClient } from "@titan/client";
 import { type BackupProgress, backup, restore } from "@titan/client/backup";
 import { diagnose } from "@titan/client/doctor";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { importSdk, lastRelease } from "../releases/install-release.mjs";
 import { testWith } from "../releases/release-test.js";
+import { openRestorer } from "./open-restorer.js";
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 180_000 });
 
@@ -164,11 +165,17 @@ test("a resumed restore refuses a put that came just before the keyspaces closed
   expect(await client.getMany(KEYS)).toEqual([undefined, "new", undefined]);
 });
 
-test("a restore of a prefix keeps what an application writes after the check", async () => {
+test("a restore that leaves its keyspaces open, as below level 12, keeps what an application writes after the check", async () => {
   await empty();
-  await using operator = racing("writeStep", async () => {
-    for (const name of KEYSPACES) await client.keyspace(name).put("b", "new");
-  });
+  let hasWritten = false;
+  const writeOnce: Interceptor = async ({ method }, next) => {
+    if (method === "writeStep" && !hasWritten) {
+      hasWritten = true;
+      for (const name of KEYSPACES) await client.keyspace(name).put("b", "new");
+    }
+    return next();
+  };
+  await using operator = openRestorer(cluster, writeOnce);
   await restore(operator, path, { prefix: "b" });
   for (const name of KEYSPACES) expect(await client.keyspace(name).get("b")).toBe("new");
 });
@@ -191,7 +198,7 @@ test("a restore into a keyspace closes only that, and runs beside others", async
   await expect(restore(client, path, options)).rejects.toThrow("continue it with --resume");
   for (const other of [{ keyspaces: ["default"] }, { ttl: "remaining" as const }]) {
     await expect(restore(client, path, { ...options, ...other, resume: true })).rejects.toThrow(
-      "another backup, moment, keyspace or --ttl",
+      "another backup, moment, keyspace, prefix or --ttl",
     );
   }
 
@@ -283,11 +290,28 @@ testWith(lastRelease())(
   },
 );
 
-test("a restore of a prefix leaves its keyspaces open", async () => {
-  await empty();
-  await expect(restore(client, path, { prefix: "a", onProgress: interrupt })).rejects.toThrow(
-    "interrupted",
-  );
-  await client.put("b", "served");
-  expect(await restoreProblems()).toEqual([]);
-});
+test.each([{}, { keyspaces: ["shop"], into: "default" }])(
+  "a restore of a prefix closes its keyspaces, and refuses one that has other keys: %j",
+  async (more) => {
+    await empty();
+    const options = { prefix: "b", ...more };
+    await client.put("a", "in use");
+    await expect(restore(client, path, options)).rejects.toMatchObject({
+      code: "BACKUP_NOT_EMPTY",
+      message: expect.stringContaining("--only-missing"),
+    });
+    await client.delete("a");
+    await expect(restore(client, path, { ...options, onProgress: interrupt })).rejects.toThrow(
+      "interrupted",
+    );
+    await expect(client.get("b")).rejects.toMatchObject(REFUSAL);
+    await expect(client.delete("b")).rejects.toMatchObject(REFUSAL);
+    expect(await restoreProblems()).toEqual([expect.stringContaining("--resume")]);
+    await expect(restore(client, path, { ...options, prefix: "c", resume: true })).rejects.toThrow(
+      "is unfinished",
+    );
+    await restore(client, path, { ...options, resume: true });
+    const restored = more.keyspaces?.[0] ?? "default";
+    expect(await client.getMany(KEYS)).toEqual([undefined, restored, undefined]);
+  },
+);

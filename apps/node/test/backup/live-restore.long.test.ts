@@ -6,6 +6,7 @@ import { type BackupProgress, backup, type RestoreOptions, restore } from "@tita
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { partsOf } from "../../src/wiring/running-node.js";
+import { openRestorer } from "./open-restorer.js";
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 });
 
@@ -290,11 +291,11 @@ test("a restore notices that its keyspace was dropped and created again", async 
   await restore(client, path, { resume: true });
   expect(Object.keys(await contents("redone"))).toHaveLength(17);
 
-  // During a restore of a prefix, the keyspace accepts writes.
+  await using open = openRestorer(cluster);
   const part = { prefix: "1", resume: true };
   await recreate("redone");
   const onBatch = midway(() => Promise.reject(new Error("interrupted")));
-  await expect(restore(client, path, { ...part, onProgress: onBatch })).rejects.toThrow(
+  await expect(restore(open, path, { ...part, onProgress: onBatch })).rejects.toThrow(
     "interrupted",
   );
   await recreate("redone");
@@ -361,7 +362,7 @@ test("a later restore takes over from a stalled one, also on shards that split m
 });
 
 test.each(KINDS)(
-  "%s: a restore into an empty range is superseded by a later restore",
+  "%s: a restore into an empty keyspace that stays open is superseded by a later restore",
   async (kind, settings) => {
     const keyspace = `yields-${kind}`;
     await client.admin.createKeyspace(keyspace, settings);
@@ -379,7 +380,8 @@ test.each(KINDS)(
     const onProgress = midway(() =>
       restore(client, `${path}-later`, { keyspaces, existing: "replace" }),
     );
-    await expect(restore(client, path, { prefix: "k", onProgress })).rejects.toThrow(
+    await using open = openRestorer(cluster);
+    await expect(restore(open, path, { prefix: "k", onProgress })).rejects.toThrow(
       "has taken over",
     );
     const error = await restore(client, path, { prefix: "k", resume: true }).catch(

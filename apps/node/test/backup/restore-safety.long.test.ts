@@ -83,7 +83,8 @@ test("a partial restore enables access control on an unused cluster, and exposes
   await restore(unused.as(token), at("b"), { prefix: "s" });
   await expect(unused.client.get("secret")).rejects.toMatchObject(DENIED);
 
-  await used.client.put("mine", "");
+  await used.client.admin.createKeyspace("mine");
+  await used.client.keyspace("mine").put("mine", "");
   await expectRefusal(restore(used.as(token), at("b"), { prefix: "s" }), /--no-access/);
   const { warnings } = await restore(used.client, at("b"), { prefix: "s", access: false });
   expect(warnings?.join()).toMatch(/users and roles .* not restored.*anybody can read/);
@@ -171,7 +172,7 @@ test("a mirror follows a live cluster through a partial restore", async () => {
   await backup(client, at("b"));
   await client.delete("a/1");
   await using mirror = await client.mirror({ prefix: "a/" });
-  await restore(client, at("b"), { prefix: "a/" });
+  await restore(client, at("b"), { prefix: "a/", existing: "keep" });
   await using later = await client.mirror({ prefix: "a/" });
   await client.put("a/2", "w");
   const seen = () => [mirror, later].flatMap((one) => [one.get("a/1"), one.get("a/2")]);

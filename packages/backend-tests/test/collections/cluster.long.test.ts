@@ -117,8 +117,9 @@ test("a restore into a collection with data needs the bypass, and its record cou
   await staff.rebuild();
   expect(await staff.by.role.count()).toBe(1);
   await db.deleteRange({ prefix: "staff#r" });
-  await expect(warnings({ prefix: "staff#r" })).rejects.toMatchObject(refusal);
-  expect(await warnings({ prefix: "staff#r", bypassCollections })).toEqual(warned);
+  const records = { prefix: "staff#r", existing: "keep" } as const;
+  await expect(warnings(records)).rejects.toMatchObject(refusal);
+  expect(await warnings({ ...records, bypassCollections })).toEqual(warned);
   expect(await warnings({ existing: "replace", bypassCollections })).toEqual(warned);
   expect(await staff.verify()).toMatchObject({ records: 1, problems: [] });
 

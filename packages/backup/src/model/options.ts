@@ -102,7 +102,8 @@ export interface RestoreOptions extends TransferOptions {
   readonly onMoment?: ((restoredAt: string) => unknown) | undefined;
   /**
    * Restores into a cluster that is in use. `"keep"` adds only the keys that are missing.
-   * `"replace"` also overwrites and deletes keys. @default none: the target must be empty
+   * `"replace"` also overwrites and deletes keys. @default none: the keyspaces must be empty,
+   * also with `prefix`
    */
   readonly existing?: "keep" | "replace" | undefined;
   /**

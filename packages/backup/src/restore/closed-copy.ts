@@ -13,13 +13,13 @@ import type { Chosen, RestoreSource } from "./restore-source.js";
 import { currentKeyspaces, hasKeys, newestKeyspace } from "./restore-target.js";
 
 interface CopyCheckpoint {
-  /** Identifies the backup or the moment, and the keyspace in it. */
+  /** Identifies the backup or the moment, and the keyspace and prefix in it. */
   readonly origin: string;
   /** The backup or the base, on which `position` depends. */
   readonly baseId: string;
   /** The ID of the keyspace that is filled, which changes if it is dropped and created again. */
   readonly keyspaceId: number | undefined;
-  /** How many of the keyspace's entries in the backup have been processed. */
+  /** How many of the selected entries in the backup have been processed. */
   readonly position: number;
 }
 
@@ -51,12 +51,12 @@ export class ClosedCopy {
     { keyspaces: [saved], prefix }: Chosen,
     { into, existing, resume, ttl = "deadline" }: RestoreOptions,
   ): Promise<ClosedCopy | undefined> {
-    if (into === undefined || existing !== undefined || prefix.length > 0) return undefined;
+    if (into === undefined || existing !== undefined) return undefined;
     if ((await nextKeyspaceId(calls)) === undefined) return undefined;
     const version = moment === undefined ? manifest.id : [manifest.clusterId, moment.restoredAt];
     const copy = new ClosedCopy(calls, into, {
       // `ttl` decides which expired keys the run has left out before its position.
-      origin: checksumOf([version, saved?.name, ttl]),
+      origin: checksumOf([version, saved?.name, prefix.toString("hex"), ttl]),
       baseId: manifest.id,
       keyspaceId: await newestKeyspace(calls, [{ name: into }]),
       position: 0,
@@ -67,7 +67,7 @@ export class ClosedCopy {
     }
     // The interrupted run left the keyspace open, or was abandoned. Applications may be using it.
     const isInUse =
-      resume && copy.#checkpoint.keyspaceId !== undefined && (await hasKeys(calls, into, prefix));
+      resume && copy.#checkpoint.keyspaceId !== undefined && (await hasKeys(calls, into));
     return isInUse ? undefined : copy;
   }
 
@@ -76,7 +76,7 @@ export class ClosedCopy {
     return this.#hasBegun;
   }
 
-  /** How many of the keyspace's entries in the backup need not be written again. */
+  /** How many of the selected entries in the backup need not be written again. */
   get position(): number {
     return this.#checkpoint.position;
   }
@@ -110,7 +110,7 @@ export class ClosedCopy {
     const isOther = saved !== undefined && saved.origin !== own.origin;
     if (isOther || !isAsked) {
       const problem = isOther
-        ? `a restore of another backup, moment, keyspace or --ttl into "${this.#into}" is unfinished: resume it`
+        ? `a restore of another backup, moment, keyspace, prefix or --ttl into "${this.#into}" is unfinished: resume it`
         : `a restore into "${this.#into}" is running or was interrupted: continue it with --resume`;
       const advice = `, or drop the keyspace ${this.#progress.name} to abandon it, which leaves the keys that it wrote`;
       throw new BackupError("BACKUP_NOT_EMPTY", problem + advice);

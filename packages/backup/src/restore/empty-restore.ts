@@ -23,12 +23,10 @@ import {
 import { choose, hasPrefix, type RestoreSource, sourceWarnings } from "./restore-source.js";
 import {
   checkUndropped,
-  currentKeyspaces,
   newestKeyspace,
   type RestorePlan,
   RestoreTarget,
 } from "./restore-target.js";
-import { RestoredCollections, selectsPart } from "./restored-collections.js";
 import {
   BATCH,
   BATCHES_IN_FLIGHT,
@@ -66,19 +64,16 @@ export async function restoreIntoEmpty(
   const isSameBase = (saved?.baseId ?? manifest.id) === manifest.id;
   const resumed = isSameBase ? saved : { ...NO_PROGRESS, fence: saved?.fence };
   const job = { calls, source, plan, target, options, cluster, pipeline, resumed };
-  // The run that saved a checkpoint has passed this check, and has written keys since.
-  const isBypassed = options.bypassCollections === true || saved !== undefined;
-  const collections = new RestoredCollections(calls, isBypassed);
-  const { access, scope, planned } = await prepare(job, collections);
+  const { access, scope, planned } = await prepare(job);
   return pipeline.run(
     planned,
     () => openWriter(job, scope),
-    (writer) => collections.mark().then(() => write(job, access, writer)),
+    (writer) => write(job, access, writer),
   );
 }
 
 /** Makes the checks that can refuse a restore. It writes nothing. */
-async function prepare(job: Job, collections: RestoredCollections) {
+async function prepare(job: Job) {
   const { calls, source, plan, target, options, cluster, resumed } = job;
   const { settings } = source;
   const access = await planAccess(calls, settings, cluster.status, {
@@ -88,15 +83,9 @@ async function prepare(job: Job, collections: RestoredCollections) {
   });
   const mayExist = resumed === undefined ? 0 : BATCHES_PER_CHECKPOINT + BATCHES_IN_FLIGHT.most;
   const [expected, filled] = [{ ...(resumed ?? NO_PROGRESS) }, new Set<string>()];
-  // The range is empty, so only a prefix that selects part of a collection can meet an existing one.
-  const present = selectsPart(plan.prefix) ? await currentKeyspaces(calls, plan.keyspaces) : [];
   async function* preview(): AsyncGenerator<PlannedWrites> {
     for await (const batch of batches(job, expected)) {
       filled.add(batch.keyspace);
-      if (present.some(({ name }) => name === batch.keyspace)) {
-        for (const { key, value } of batch.entries)
-          await collections.in(batch.keyspace).note(key, value);
-      }
       yield batch;
       await report(job, "verify", expected);
     }
@@ -105,7 +94,6 @@ async function prepare(job: Job, collections: RestoredCollections) {
     ...cluster,
     spaceCheck: options.spaceCheck,
   });
-  collections.check();
   const scope = plan.keyspaces.filter(({ name }) => filled.has(name));
   if (resumed?.fence && (await SteppedWriter.highestRun(calls, scope)) > resumed.fence.run)
     throw target.superseded();
@@ -118,7 +106,6 @@ async function prepare(job: Job, collections: RestoredCollections) {
     ...(accessMode === "off" ? [] : await missingGrants(calls, settings, names, importsRoles)),
     ...protectionWarnings(settings, cluster.status),
     ...target.warnings,
-    ...collections.warnings,
     ...omissions(job),
     ...sourceWarnings(source, plan),
   );
@@ -161,8 +148,8 @@ async function write(job: Job, access: AccessPlan, writer: SteppedWriter) {
   let keptAccess = access.mode && (await restoreAccess(calls, access));
   await job.pipeline.raiseRevisions();
   await target.begin(resumed !== undefined);
-  // An application's write may have been under way as the keyspaces closed, or they may stay open.
-  // Its value is newer than the backup's.
+  // An application's write may have been under way as the keyspaces closed, and below feature
+  // level 12 they stay open. Its value is newer than the backup's.
   const onlyAbsent = true;
   // An attempt takes one step for its keys and one for its fence.
   const fence = { run: writer.position.run, step: writer.position.step + 2, onlyAbsent };

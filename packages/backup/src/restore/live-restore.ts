@@ -1,6 +1,6 @@
 /**
  * Restores into a cluster that is in use. It writes only the differences from the backup, so it
- * needs no saved progress: running it again continues it. The exception is a whole keyspace that it
+ * needs no saved progress: running it again continues it. The exception is a keyspace that it
  * copies into an empty one; see `closed-copy.ts`. It changes no users and no settings of existing
  * keyspaces.
  */
@@ -230,7 +230,7 @@ async function targetsOf(
     const needsAll = existing === "replace" || (existing === undefined && !resume);
     if (present?.quorum && down !== undefined && needsAll) throw holderDown(down, name);
     if (present === undefined || existing !== undefined || resume) continue;
-    await checkEmpty(calls, name, chosen.prefix, present.quorum && "all", NOT_EMPTY_ADVICE);
+    await checkEmpty(calls, name, present.quorum && "all", NOT_EMPTY_ADVICE);
   }
   return targets;
 }

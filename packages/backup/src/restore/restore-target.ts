@@ -72,7 +72,7 @@ export class RestoreTarget {
       const saved = this.#plan.keyspaces.find((keyspace) => keyspace.name === name);
       if (!isResumed && saved && quorum && down !== undefined) throw holderDown(down, name);
       if (!isResumed && (saved || this.#plan.isWholeCluster))
-        await checkEmpty(this.#calls, name, this.#plan.prefix, quorum && level, NOT_EMPTY_ADVICE);
+        await checkEmpty(this.#calls, name, quorum && level, NOT_EMPTY_ADVICE);
       if (saved === undefined || saved.defaultTtlMs === defaultTtlMs) continue;
       const difference = `keyspace "${name}" has a different default TTL than in the backup`;
       // The default keyspace cannot be dropped, so `begin` alters it, unless it already has a TTL of
@@ -109,11 +109,9 @@ export class RestoreTarget {
       const advice =
         ", and was dropped and created again since the restore began: drop it, then resume";
       // A keyspace that still refuses calls has not been written by any application.
-      await checkEmpty(this.#calls, name, this.#plan.prefix, quorum && level, advice).catch(
-        (error: unknown) => {
-          if (restoreStateOf(error) !== "unfinished") throw error;
-        },
-      );
+      await checkEmpty(this.#calls, name, quorum && level, advice).catch((error: unknown) => {
+        if (restoreStateOf(error) !== "unfinished") throw error;
+      });
     }
     return isIntact && renewed.length === 0
       ? checkpoint
@@ -128,19 +126,19 @@ export class RestoreTarget {
   }
 
   /**
-   * Closes whole keyspaces, unless an interrupted run has done so.
+   * Closes the keyspaces, unless an interrupted run has done so.
    * @throws BackupError `BACKUP_NOT_EMPTY` if an application has written since {@link check}
    */
   async begin(isResumed: boolean): Promise<void> {
     if (isResumed && (await this.progress.load()) !== undefined) return;
-    const whole = this.#plan.prefix.length === 0 ? this.#plan.keyspaces : [];
-    if (!isResumed) await this.progress.create(whole.map(({ name }) => name));
-    const present = await currentKeyspaces(this.#calls, whole);
+    const { keyspaces, prefix } = this.#plan;
+    if (!isResumed) await this.progress.create(keyspaces.map(({ name }) => name));
+    const present = await currentKeyspaces(this.#calls, keyspaces);
     await this.progress.confirmEmpty(
       present.map(({ name }) => name),
       NOT_EMPTY_ADVICE,
     );
-    await this.#restoreDefaultTtl(present);
+    if (prefix.length === 0) await this.#restoreDefaultTtl(present);
   }
 
   async createKeyspaces(): Promise<void> {
@@ -217,25 +215,26 @@ export async function checkUndropped(
 export async function hasKeys(
   { connection, options }: ClusterCalls,
   keyspace: string,
-  prefix: Buffer,
   consistency?: QuorumLevel,
 ): Promise<boolean> {
-  const range = { ...options, prefix, consistency, limit: 1 };
+  const range = { ...options, prefix: Buffer.alloc(0), consistency, limit: 1 };
   for await (const _key of connection.keys(keyspace, range)) return true;
   return false;
 }
 
-/** @throws BackupError `BACKUP_NOT_EMPTY`, ending in `advice`, if a key has the prefix */
+/**
+ * Checks the whole keyspace, also for a restore of a prefix: only a keyspace that nobody uses can be
+ * closed until it has all its keys.
+ * @throws BackupError `BACKUP_NOT_EMPTY`, ending in `advice`
+ */
 export async function checkEmpty(
   calls: ClusterCalls,
   keyspace: string,
-  prefix: Buffer,
   consistency: QuorumLevel | undefined,
   advice: string,
 ): Promise<void> {
-  if (!(await hasKeys(calls, keyspace, prefix, consistency))) return;
-  const problem = `keyspace "${keyspace}" already has keys${prefix.length > 0 ? " with this prefix" : ""}`;
-  throw new BackupError("BACKUP_NOT_EMPTY", problem + advice);
+  if (!(await hasKeys(calls, keyspace, consistency))) return;
+  throw new BackupError("BACKUP_NOT_EMPTY", `keyspace "${keyspace}" already has keys${advice}`);
 }
 
 export async function createKeyspace(

@@ -1,4 +1,4 @@
-/** Begins a restore of whole, empty keyspaces, which refuse other calls until it has finished. */
+/** Begins a restore into empty keyspaces, which refuse other calls until it has finished. */
 
 import type { RestoreStart } from "@titan/proto";
 import { KEYSPACE_NAME } from "../../model/kv/keyspace.js";
