@@ -34,10 +34,13 @@ export {
   endOfCallback,
   isCallOfLiveFunction,
   isInsideCallback,
+  isInsideLiveFunction,
   LIVE_GUARD,
+  liveAttempt,
   markAsLive,
   outsideTransactions,
   resumeInCallback,
+  resumerOf,
   runCallback,
   type Settled,
 } from "./nesting.js";

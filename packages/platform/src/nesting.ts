@@ -72,6 +72,11 @@ export function resumeInCallback<T>(attempt: object, read: Promise<T>): Promise<
   return (all && ancestors.resume?.(all, read)) ?? read;
 }
 
+/** {@link resumeInCallback} for `attempt`, or undefined if the runtime has no need of it. */
+export function resumerOf(attempt: object): (<T>(read: Promise<T>) => Promise<T>) | undefined {
+  return ancestorsOf && ((read) => resumeInCallback(attempt, read));
+}
+
 export function isInsideCallback(owner: object): boolean {
   return enclosingRun(owner) !== undefined;
 }
@@ -125,10 +130,22 @@ function isContextLost(): boolean {
   return ancestors.resume !== undefined && ancestors.getStore() === undefined;
 }
 
-function isInsideLiveFunction(owner?: object): boolean {
+/** As {@link isCallOfLiveFunction}, but nothing is counted. */
+export function isInsideLiveFunction(owner?: object): boolean {
+  if (liveRuns === 0) return false;
   const isLive = (run: Run): boolean =>
     run.isLive === true && run.owner !== undefined && run.owner === (owner ?? run.owner);
   return ancestors.getStore()?.some(isLive) === true;
+}
+
+/**
+ * The attempt of the live function that the current code belongs to. The callback of a transaction
+ * that the function has started belongs to that transaction instead.
+ */
+export function liveAttempt(): object | undefined {
+  if (liveRuns === 0) return undefined;
+  const run = ancestors.getStore()?.findLast((one) => one.owner !== undefined);
+  return run?.isLive === true ? run.attempt : undefined;
 }
 
 function outsideLiveFunctions<T>(work: () => T): T {
@@ -139,10 +156,12 @@ function outsideLiveFunctions<T>(work: () => T): T {
 /** Lets collections, which bundle no asynchronous context of their own, use this one. */
 export const LIVE_GUARD: {
   readonly isOwnCall: () => boolean;
+  readonly currentRun: () => object | undefined;
   readonly doubtfulCalls: () => number;
   readonly outside: <T>(work: () => T) => T;
 } = {
   isOwnCall: isCallOfLiveFunction,
+  currentRun: liveAttempt,
   doubtfulCalls: () => doubtfulCalls,
   outside: outsideLiveFunctions,
 };

@@ -1,12 +1,27 @@
 /** What a live function does alike on every backend. */
-import { classifyError } from "@titan/bitcask";
+import { Bitcask, classifyError } from "@titan/bitcask";
 import type * as Fetch from "@titan/client/fetch";
+import { createTestServer } from "@titan/client/testing";
 import { live, openCollection, type Reader } from "@titan/collections";
+import { openQueue } from "@titan/collections/queue";
 import { TestCluster } from "@titan/node/testing";
 import { beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { BACKENDS, type Db } from "../backends.js";
 
 const ESCAPED = /a live function can(not| only)/;
+
+/** The call that all backends have, but that is not part of their common interface. */
+function snapshotOf(db: Db): Promise<Snapshot> {
+  return Promise.resolve((db as unknown as { snapshot(): Snapshot }).snapshot());
+}
+
+type Snapshot = Pick<Db, "get" | "getMany" | "has" | "keys"> & Disposable;
+
+/** Expects that `escape` is refused if a live function calls it after an `await`. */
+async function expectRefusal(db: Parameters<typeof live>[0], escape: () => unknown, name?: string) {
+  await using view = live(db, () => Promise.resolve().then(escape));
+  await expect(view.next(), name ?? String(escape)).rejects.toThrow(ESCAPED);
+}
 
 describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
   let db: Db;
@@ -45,6 +60,7 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
       () => db.keys().next(),
       () => db.view({ values: "bytes" }).entries().next(),
       () => db.watch().next(),
+      () => snapshotOf(db),
       () => db.put("key", "value"),
       () => db.transaction((tx) => tx.get("key")),
       () => things.get(1),
@@ -70,6 +86,103 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
       await expect(view.next(), String(escape)).rejects.toThrow(ESCAPED);
     }
     expect(await things.count()).toBe(1);
+  });
+
+  test("an iterator from outside refuses a function's step, and loses no row by that", async () => {
+    const things = await open("early");
+    const queue = await openQueue(db, "early-jobs");
+    const ids = [1, 2, 3];
+    await things.putMany(ids.map((id) => ({ id, group: 1 })));
+    for (const id of ids) await Promise.all([db.put(`row${id}`, "value"), queue.add({ id })]);
+    using snapshot = await snapshotOf(db);
+    const range = { prefix: "row" };
+    const sources: (() => AsyncIterableIterator<unknown>)[] = [
+      () => db.keys(range),
+      () => db.values(range),
+      () => db.view({ values: "bytes" }).entries(range),
+      () => snapshot.keys(range),
+      () => things.iterate(),
+      () => things.keys(),
+      () => things.by.group.iterate(),
+      () => things.by.group.keys(),
+      () => queue.jobs(),
+    ];
+    for (const source of sources) {
+      const rows = source();
+      await expectRefusal(db, () => rows.next(), String(source));
+      await rows.next();
+      // The other rows have now been read in advance.
+      await expectRefusal(db, () => rows.next(), String(source));
+      expect(await Array.fromAsync(rows), String(source)).toHaveLength(2);
+    }
+  });
+
+  test("a watch or live query from outside refuses a function's step, and continues", async () => {
+    const things = await open("streams");
+    const sources = [
+      () => db.watch(),
+      () => things.watch(),
+      () => things.live(),
+      () => live(db, (tx) => things.in(tx).count()),
+    ];
+    for (const source of sources) {
+      await using events = source();
+      await expectRefusal(db, () => events.next(), String(source));
+      expect((await events.next()).done).toBe(false);
+    }
+  });
+
+  test("a snapshot or transaction from outside refuses a function's reads", async () => {
+    const things = await open("outer");
+    await things.putMany([{ id: 1 }, { id: 2 }]);
+    await db.put("outer", "value");
+    using snapshot = await snapshotOf(db);
+    await expectRefusal(db, () => snapshot.get("outer"));
+    await expectRefusal(db, () => snapshot.getMany(["outer"]));
+    await expectRefusal(db, () => snapshot.has("outer"));
+    expect(await snapshot.get("outer")).toBe("value");
+    for (const readOnly of [false, true]) {
+      const value = await db.transaction(
+        async (tx) => {
+          const [entries, records] = [tx.entries(), things.in(tx).iterate()];
+          await Promise.all([entries.next(), records.next(), tx.get("outer")]);
+          await expectRefusal(db, () => tx.get("outer"));
+          await expectRefusal(db, () => things.in(tx).get(1));
+          await expectRefusal(db, () => things.in(tx).list());
+          await expectRefusal(db, () => entries.next());
+          await expectRefusal(db, () => records.next());
+          expect((await entries.next()).done).toBe(false);
+          return tx.get("outer");
+        },
+        { readOnly, timeoutMs: 120_000 },
+      );
+      expect(value).toBe("value");
+    }
+  });
+
+  test("a run cannot continue the iterator of an earlier run", async () => {
+    const things = await open("kept");
+    await things.putMany([{ id: 1 }, { id: 2 }]);
+    let kept: AsyncIterator<unknown> | undefined;
+    await using view = live(db, (tx) => (kept ??= things.in(tx).iterate()).next());
+    await view.next();
+    await things.put({ id: 1, text: "new" });
+    await expect(view.next()).rejects.toThrow(ESCAPED);
+  });
+
+  test("a function's independent transactions, iterators and writes are not refused", async () => {
+    const [things, log] = [await open("exempt"), await open("exempt-log")];
+    await things.putMany([{ id: 1 }, { id: 2 }]);
+    const independent = { independent: true };
+    await using view = live(db, async () => {
+      await log.put({ id: 1 }, independent);
+      await log.update(1, (old) => ({ ...old, group: 1 }), independent);
+      return [
+        await Array.fromAsync(things.keys(independent)),
+        await db.transaction((tx) => Array.fromAsync(things.in(tx).keys()), independent),
+      ].flat();
+    });
+    expect((await view.next()).value).toEqual([1, 2, 1, 2]);
   });
 
   test("other callers and independent calls are not refused while a function runs", async () => {
@@ -107,6 +220,39 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
   });
 });
 
+test("a store's synchronous and untyped iterators refuse a function's step too", async () => {
+  await using raw = await Bitcask.open(":memory:");
+  const db = raw.view({ values: "string" });
+  await db.put("key", "value");
+  using snapshot = db.snapshot();
+  const sources = [
+    () => raw.entries(),
+    () => raw.keysSync(),
+    () => raw.backup(),
+    () => db.entriesSync(),
+    () => db.keysSync(),
+    () => snapshot.entriesSync(),
+  ];
+  for (const source of sources) {
+    const rows = source();
+    await expectRefusal(db, () => rows.next(), String(source));
+    expect((await rows.next()).done, String(source)).toBe(false);
+    await rows.return?.();
+  }
+  await expectRefusal(db, () => snapshot.count());
+  await expectRefusal(db, () => snapshot.getSync("key"));
+});
+
+test("a client's mirror refuses a function's reads", async () => {
+  const server = createTestServer();
+  onTestFinished(() => server.close());
+  const db = server.client();
+  const mirror = await db.mirror({ prefix: "flags/" });
+  await expectRefusal(db, () => mirror.get("flags/dark"));
+  await expectRefusal(db, () => [...mirror]);
+  expect(mirror.size).toBe(0);
+});
+
 /** Loads a second copy of the fetch client, which finds no `AsyncLocalStorage`, as in a browser. */
 async function browserClient(): Promise<Db> {
   const timeoutMs = 120_000;
@@ -125,12 +271,13 @@ async function browserClient(): Promise<Db> {
   return client as Db;
 }
 
-test("in a browser, a function that reads past in(tx) after an await does not go stale", async () => {
+test("in a browser, a read past in(tx) is refused if it can be attributed, and else repeated", async () => {
   const db = await browserClient();
   const [own, other] = [
     await openCollection(db, "own", { key: "id" }),
     await openCollection(db, "other", { key: "id" }),
   ];
+  await own.put({ id: 1 });
   const escapes = [
     () => db.get("flag"),
     () => db.transaction((tx) => tx.get("flag")),
@@ -141,9 +288,25 @@ test("in a browser, a function that reads past in(tx) after an await does not go
   for (const escape of escapes) {
     await write("off");
     await expect(live(db, escape).next(), String(escape)).rejects.toThrow(ESCAPED);
+    const afterReads = [
+      async (tx: Reader) => {
+        await own.in(tx).get(1);
+        return escape();
+      },
+      async (tx: Reader) => {
+        await Promise.resolve();
+        await own.in(tx).list();
+        return escape();
+      },
+      async (tx: Reader) => {
+        for await (const _ of own.in(tx).iterate()) await escape();
+      },
+    ];
+    for (const read of afterReads)
+      await expect(live(db, read).next(), String(escape)).rejects.toThrow(ESCAPED);
     let runs = 0;
     await using view = live(db, async (tx) => {
-      await own.in(tx).get(1);
+      await Promise.all([own.in(tx).get(1), Array.fromAsync(own.in(tx).keys())]);
       const flag = await escape();
       runs += 1;
       return flag;

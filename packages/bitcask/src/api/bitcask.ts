@@ -3,7 +3,7 @@
  * `record-reader.ts`, `scan.ts` and `merge.ts`, which `store.ts` wires together.
  */
 
-import type { CallOptions } from "@titan/kv-common";
+import { type CallOptions, checkAsyncSteps } from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
 import {
   batchRecords,
@@ -385,7 +385,8 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   backup(options?: CallOptions): AsyncIterableIterator<Uint8Array> {
     checkCall(options, CALL_OPTIONS, "backup()");
     const chunks = streamBackup(this.#readable());
-    return hasLimits(options) ? this.#limitEach(options, chunks) : chunks;
+    const limited = hasLimits(options) ? this.#limitEach(options, chunks) : chunks;
+    return checkAsyncSteps(limited, () => this.#store.checkCaller());
   }
 
   /** The store's current statistics; see {@link BitcaskStats}. */

@@ -51,6 +51,11 @@ export class Store {
   readonly saver: ImageSaver;
   /** Present in a writable store with a disk index. */
   readonly flusher: Flusher | undefined;
+  /**
+   * Throws if the caller is a live function of this store. Scans and snapshots call it for each read,
+   * since they may have been opened outside the function. The API sets it with its first transaction.
+   */
+  checkCaller: () => void = () => {};
   readonly #cache: ValueCache | undefined;
   readonly #applier: WriteApplier;
   /** The sequence number of the first record written since the store was opened. */

@@ -1,4 +1,5 @@
 /** The methods of an open queue. */
+
 import {
   CALL_OPTIONS,
   COLLECTION,
@@ -14,6 +15,7 @@ import { checkOptions, type OptionNames } from "@titan/platform";
 import { kindOf, wrongType } from "@titan/platform/portable-checks";
 import type { AnyTransaction, RecordOptions } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
+import { guardSteps } from "../records/context/escapes.js";
 import type {
   AddOptions,
   Queue,
@@ -80,6 +82,7 @@ const callsOnKeys = new WeakMap<object, Map<string, Promise<unknown>>>();
 
 export function createQueue(context: QueueContext): Queue {
   const checks = new WeakMap<object, Promise<void>>();
+  const guarded = <T>(listing: AsyncIterableIterator<T>) => guardSteps(listing, "collections");
   return {
     name: context.name,
     async add(job, options) {
@@ -97,13 +100,13 @@ export function createQueue(context: QueueContext): Queue {
     in: (given) => inTransaction(context, given, checks),
     ...cancelling(context),
     schedule: (key, job, options) => schedule(context, key, job, options),
-    schedules: (options) => listSchedules(context, toListOptions("schedules", options)),
+    schedules: (options) => guarded(listSchedules(context, toListOptions("schedules", options))),
     async get(key, options) {
       checkOptions(options, CALL_OPTIONS, "get()");
       checkKey(key);
       return getJob(context, key, options);
     },
-    jobs: (options) => listJobs(context, toListOptions("jobs", options)),
+    jobs: (options) => guarded(listJobs(context, toListOptions("jobs", options))),
     remove: (id, options) => remove(context, id, options),
     async work(handler, options) {
       if (typeof handler !== "function") throw wrongType("the handler", "a function", handler);
@@ -123,7 +126,8 @@ export function createQueue(context: QueueContext): Queue {
       checkOptions(options, CALL_OPTIONS, "stats()");
       return readStats(context, options);
     },
-    deadLetters: (options) => listDeadLetters(context, toListOptions("deadLetters", options)),
+    deadLetters: (options) =>
+      guarded(listDeadLetters(context, toListOptions("deadLetters", options))),
     retryAll: (options) => retryAll(context, options),
     retry: (id, options) => retry(context, id, options),
     async discard(id, options) {

@@ -14,6 +14,7 @@ import {
   isCallOfLiveFunction,
   isError,
   isInsideCallback,
+  isInsideLiveFunction,
 } from "@titan/platform";
 import type { Key, TransactionCallback, TransactionOptions } from "../api/transaction.js";
 import { checkPositive, TRANSACTION_OPTIONS } from "../calls/call-options.js";
@@ -202,7 +203,18 @@ export class TransactionRunner {
 
   /** Refuses a call that a live function makes past its `tx`, since its value would go stale. */
   refuseInLiveFunction(): void {
-    if (!isCallOfLiveFunction(this.#writers.owner)) return;
+    if (isCallOfLiveFunction(this.#writers.owner)) this.#refuseEscape();
+  }
+
+  /**
+   * The same for a step of an iterator. A step that the runtime cannot attribute does not make the
+   * function run again, since that would not repeat the step.
+   */
+  readonly refuseStepInLiveFunction = (): void => {
+    if (isInsideLiveFunction(this.#writers.owner)) this.#refuseEscape();
+  };
+
+  #refuseEscape(): never {
     const message = "a live function can only read collections, and only through in(tx)";
     throw this.#writers.error("TRANSACTION_MISUSED", message);
   }

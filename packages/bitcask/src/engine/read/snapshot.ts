@@ -20,6 +20,7 @@ export let markAsScan: (snapshot: Snapshot) => Snapshot;
 export interface ReadAccess {
   readerFor(key: Uint8Array | string): RecordReader;
   scans(): Scans;
+  readonly checkCaller: () => void;
 }
 
 export let accessToSnapshot: (snapshot: Snapshot) => ReadAccess;
@@ -39,6 +40,7 @@ export class Snapshot {
     accessToSnapshot = (snapshot) => ({
       readerFor: (key) => snapshot.#readerFor(key),
       scans: () => snapshot.#scans,
+      checkCaller: () => snapshot.#store.checkCaller(),
     });
     markAsScan = (snapshot) => {
       snapshot.#view.snapshot.markAsScan();
@@ -89,7 +91,7 @@ export class Snapshot {
     options: ReadOptions = {},
   ): Promise<(Uint8Array | undefined)[]> {
     try {
-      this.#store.assertReadable();
+      this.#checkRead();
       const list = toArray(keys, "getMany()", "keys");
       for (const key of list) checkKey(key, this.#store.options.maxKeyBytes);
       const onDamage = toOnDamage(options);
@@ -120,7 +122,8 @@ export class Snapshot {
   }
 
   /** As {@link Bitcask.count}. */
-  count(options?: ScanOptions): Promise<number> {
+  async count(options?: ScanOptions): Promise<number> {
+    this.#store.checkCaller();
     return this.#scans.count(options);
   }
 
@@ -153,8 +156,13 @@ export class Snapshot {
     this.release();
   }
 
-  #readerFor(key: Uint8Array | string): RecordReader {
+  #checkRead(): void {
+    this.#store.checkCaller();
     this.#store.assertReadable();
+  }
+
+  #readerFor(key: Uint8Array | string): RecordReader {
+    this.#checkRead();
     checkKey(key, this.#store.options.maxKeyBytes);
     return this.#reader;
   }

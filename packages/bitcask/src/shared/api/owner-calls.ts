@@ -4,6 +4,7 @@
  */
 import {
   type CallOptions,
+  checkAsyncSteps,
   checkCounter,
   constrainsCounters,
   RECORD_WRITE,
@@ -65,8 +66,10 @@ export function ownerBackend(handle: Handle): ByteBackend {
       return handle.membership.transactions.scanAndFetch(reader, options);
     },
     watch(coding, options) {
-      handle.membership.transactions.refuseInLiveFunction();
-      return new SharedWatch(handle, coding, options);
+      const { transactions } = handle.membership;
+      transactions.refuseInLiveFunction();
+      const watch = new SharedWatch(handle, coding, options);
+      return checkAsyncSteps(watch, transactions.refuseStepInLiveFunction);
     },
     txn: (request, options) => transact(handle, request, options),
     increment(codec, key, delta, options) {

@@ -273,8 +273,8 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
 
   async snapshot(options?: api.CallOptions): Promise<Snapshot<V, K>> {
     this.checkCall(options, CALL_OPTIONS, "snapshot()");
-    const { snapshots, keyspace } = this.shared;
-    return new ClientSnapshot(await snapshots.open(keyspace, options), this.settings);
+    const { snapshots, transactions, keyspace } = this.shared;
+    return new ClientSnapshot(await snapshots.open(keyspace, options), transactions, this.settings);
   }
 
   async increment(
@@ -351,7 +351,8 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   watch(options?: WatchOptions): Watch<WatchEvent<V, K> | KeyWatchEvent<K>>;
   watch(options: WatchOptions = {}): Watch<KeyWatchEvent<K> | WatchEvent<V, K>> {
     checkWatchOptions(options, WATCH_OPTIONS);
-    return new EventWatch<V, K>(this.callable(), options ?? {});
+    const view = this.callable();
+    return view.transactions.guardSteps(new EventWatch<V, K>(view, options ?? {}));
   }
 
   async mirror(options: MirrorOptions = {}): Promise<Mirror<V>> {

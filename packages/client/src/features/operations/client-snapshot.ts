@@ -10,6 +10,7 @@ import { CALL_OPTIONS, mapList } from "../../model/options.js";
 import type { CallOptions, Entry, WithQuorum } from "../../model/requests.js";
 import type { SnapshotHandle } from "../snapshot/snapshot-lease.js";
 import { readKey, readKeys, readPages } from "../snapshot/snapshot-reads.js";
+import type { Transactions } from "../transaction/transactions.js";
 import { type Coding, checkKeyspaceName, VIEW_OPTIONS } from "../view/view.js";
 import { type RangeSource, readRange, type ScanOptions } from "./range-calls.js";
 import type { Snapshot, SnapshotRangeOptions, SnapshotViewOptions } from "./snapshot-api.js";
@@ -23,13 +24,15 @@ const RANGE_OPTIONS: OptionNames<SnapshotRangeOptions> = {
 
 export class ClientSnapshot<V, K extends Key> implements Snapshot<V, K> {
   readonly #handle: SnapshotHandle;
+  readonly #transactions: Transactions;
   readonly #coding: Coding<V>;
   readonly #codec: MessageCodec<V, K>;
 
-  constructor(handle: SnapshotHandle, coding: Coding<V>) {
+  constructor(handle: SnapshotHandle, transactions: Transactions, coding: Coding<V>) {
     const { values, keys, keyspace } = coding;
     const { maxMessageBytes } = handle.lease.caller.options;
     this.#handle = handle;
+    this.#transactions = transactions;
     this.#coding = coding;
     this.#codec = new MessageCodec(values, keys, maxMessageBytes, keyspace);
   }
@@ -71,6 +74,7 @@ export class ClientSnapshot<V, K extends Key> implements Snapshot<V, K> {
     given: readonly Key[],
     options: CallOptions & DecodeOptions = {},
   ): Promise<(V | undefined)[]> {
+    this.#transactions.refuseInLiveFunction();
     checkOptions(options, GET_MANY_OPTIONS, "snapshot.getMany()");
     const valueOf = this.#codec.resultDecoder(options);
     const keys = mapList(given, "keys", keyToBytes);
@@ -96,7 +100,7 @@ export class ClientSnapshot<V, K extends Key> implements Snapshot<V, K> {
     const own = this.#coding;
     const { values, keys = own.keys, keyspace } = options;
     // The overloads in api.ts work out the types.
-    return new ClientSnapshot(this.#handle, {
+    return new ClientSnapshot(this.#handle, this.#transactions, {
       values: values === undefined ? own.values : resolveValues(values),
       keys: checkKeysOption(keys),
       keyspace: keyspace === undefined ? own.keyspace : checkKeyspaceName(keyspace),
@@ -116,6 +120,7 @@ export class ClientSnapshot<V, K extends Key> implements Snapshot<V, K> {
   }
 
   async #readOne(given: Key, options: CallOptions | undefined, call: string, keysOnly = false) {
+    this.#transactions.refuseInLiveFunction();
     checkOptions(options, CALL_OPTIONS, `snapshot.${call}`);
     const key = keyToBytes(given);
     const request = { keyspace: this.#coding.keyspace, keysOnly };
@@ -135,6 +140,7 @@ export class ClientSnapshot<V, K extends Key> implements Snapshot<V, K> {
     const handle = this.#handle;
     return {
       keyspace,
+      transactions: this.#transactions,
       caller: { checkCallable: (bounds) => handle.check(bounds) },
       scanner: { pages: (request, bounds) => readPages(handle, request, bounds) },
     };

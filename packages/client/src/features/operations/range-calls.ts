@@ -68,6 +68,7 @@ export interface RangeSource {
   readonly keyspace: string;
   readonly caller: Pick<View["caller"], "checkCallable">;
   readonly scanner: Pick<View["scanner"], "pages">;
+  readonly transactions: Pick<View["transactions"], "guardSteps">;
 }
 
 export function scanRange<Row>(
@@ -76,7 +77,7 @@ export function scanRange<Row>(
   toRow: (found: KeyValue) => Row,
   quorum?: ScanRequest["quorum"],
 ): AsyncIterableIterator<Row> {
-  return new PageRows(pagesOf(view, options, toRow, quorum));
+  return view.transactions.guardSteps(new PageRows(pagesOf(view, options, toRow, quorum)));
 }
 
 function toRequest(

@@ -1,5 +1,6 @@
 /** Runs the transactions of a client and its views, with the loop that the embedded store uses. */
 import {
+  checkAsyncSteps,
   type FetchOptions,
   type FetchOutcome,
   type FetchRequest,
@@ -87,6 +88,11 @@ export class Transactions {
   /** See `TransactionRunner.refuseInLiveFunction`. */
   refuseInLiveFunction(): void {
     this.#runner.refuseInLiveFunction();
+  }
+
+  /** Makes `iterator` refuse the steps of a live function, wherever it was created. */
+  guardSteps<I extends AsyncIterator<unknown>>(iterator: I): I {
+    return checkAsyncSteps(iterator, this.#runner.refuseStepInLiveFunction);
   }
 
   scanAndFetch(

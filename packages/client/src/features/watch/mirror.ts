@@ -94,6 +94,7 @@ const MIRROR_OPTIONS: OptionNames<MirrorOptions> = {
 
 export class LiveMirror<V> implements Mirror<V> {
   readonly #caller: Caller;
+  readonly #transactions: View["transactions"];
   readonly #contents: MirrorContents<V>;
   readonly #updater: MirrorUpdater<V>;
   readonly #listeners = new Set<(change: MirrorChange<V>) => Promise<void>>();
@@ -137,6 +138,7 @@ export class LiveMirror<V> implements Mirror<V> {
     checkInteger(maxBytes, "maxBytes", 1);
     const request = watchRequest(options, view.keyspace);
     this.#caller = view.caller;
+    this.#transactions = view.transactions;
     this.#onError = onError;
     this.#omitsInvalid = options.onError !== undefined;
     this.#contents = new MirrorContents(view.codec, maxBytes);
@@ -226,6 +228,7 @@ export class LiveMirror<V> implements Mirror<V> {
   }
 
   #read(): MirrorContents<V> {
+    this.#transactions.refuseInLiveFunction();
     if (this.#failure !== undefined) throw this.#failure.error;
     return this.#contents;
   }

@@ -3,12 +3,17 @@
  * its reads, so the function's value would go stale. The stores know which code belongs to a live
  * function, and refuse its direct calls in the same way.
  */
-import type { LiveGuard } from "@titan/kv-common";
+import { checkAsyncSteps, type LiveGuard } from "@titan/kv-common";
 import type { RecordOptions } from "../../model/api.js";
 import type { Context } from "./context.js";
 
-/** One for each package of stores or clients that has run a live function. */
-const guards = new Set<LiveGuard>();
+const GUARDS: unique symbol = Symbol.for("titan.liveGuards.1");
+
+/**
+ * One for each package of stores or clients that has run a live function. The set is global, because
+ * the queue's bundle has its own copy of this module.
+ */
+const guards = ((globalThis as { [GUARDS]?: Set<LiveGuard> })[GUARDS] ??= new Set());
 
 /** Refuses the calls that escape the live functions of `guard`, from now on. */
 export function useGuard(guard: LiveGuard): void {
@@ -18,6 +23,22 @@ export function useGuard(guard: LiveGuard): void {
 export function isCallOfLiveFunction(): boolean {
   for (const guard of guards) if (guard.isOwnCall()) return true;
   return false;
+}
+
+/**
+ * Makes `iterator` refuse the steps of a live function, wherever it was created. Its rows may have
+ * been read in advance, so the checks of its reads do not suffice.
+ * @param ownRun the run whose `in(tx)` has created it, which alone may take steps
+ */
+export function guardSteps<I extends AsyncIterator<unknown>>(
+  iterator: I,
+  name: string,
+  ownRun?: object,
+): I {
+  return checkAsyncSteps(iterator, () => {
+    if (guards.size === 0) return;
+    for (const guard of guards) if ((guard.currentRun() ?? ownRun) !== ownRun) throw refusal(name);
+  });
 }
 
 /** Runs work that belongs to no live function, although one may have caused it. */
@@ -33,9 +54,9 @@ export function directly<T>(
 ): Promise<T> {
   if (guards.size === 0) return call();
   if (options?.independent === true) return unfollowed(call);
-  if (isCallOfLiveFunction()) {
-    const message = `a live function can only read ${context.layout.name}, and only through in(tx)`;
-    return Promise.reject(new TypeError(message));
-  }
-  return call();
+  return isCallOfLiveFunction() ? Promise.reject(refusal(context.layout.name)) : call();
+}
+
+function refusal(name: string): TypeError {
+  return new TypeError(`a live function can only read ${name}, and only through in(tx)`);
 }

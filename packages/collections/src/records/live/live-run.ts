@@ -1,5 +1,5 @@
 /** One run of a live function on a snapshot: its `tx`, and the scope that `in(tx)` gives a collection. */
-import { FOLLOW, type Following, type LiveGuard } from "@titan/kv-common";
+import { FOLLOW, type FollowedRun, type Following } from "@titan/kv-common";
 import type { Reader } from "../../model/api.js";
 import type { Context, Site, TextTransaction } from "../context/context.js";
 import { useGuard } from "../context/escapes.js";
@@ -17,6 +17,25 @@ export function liveScope(context: Context, tx: unknown): Scope | undefined {
   return (tx as { [SCOPE]?: (context: Context) => Scope } | undefined)?.[SCOPE]?.(context);
 }
 
+/**
+ * Makes the code that directly awaits one of `methods` count as the function's own, also in a runtime
+ * without an asynchronous context. The calls by which that code escapes are then refused.
+ */
+export function resuming<Methods extends object>({ live }: Scope, methods: Methods): Methods {
+  const resume = live?.resume;
+  if (resume === undefined) return methods;
+  const wrap = (result: unknown): unknown => {
+    if (result instanceof Promise) return resume(result);
+    const iterator = result as AsyncIterator<unknown>;
+    const next = iterator.next.bind(iterator);
+    return Object.assign(iterator, { next: () => resume(next()) });
+  };
+  const entries = Object.entries(methods) as [string, (...args: unknown[]) => unknown][];
+  return Object.fromEntries(
+    entries.map(([name, method]) => [name, (...args: unknown[]) => wrap(method(...args))]),
+  ) as Methods;
+}
+
 function refuse(): never {
   throw new TypeError("a live function can only read collections, and only through in(tx)");
 }
@@ -29,8 +48,8 @@ export class LiveRun {
   readonly #site: Site;
   readonly #reads: Reads;
   readonly #noted: NotedReads;
-  readonly #onlyPrefix: string;
-  readonly #guard: LiveGuard;
+  readonly #followed: FollowedRun;
+  readonly #live: NonNullable<Scope["live"]>;
   readonly #scopes = new Map<Context, Scope>();
   #hasEnded = false;
 
@@ -44,19 +63,24 @@ export class LiveRun {
     this.#site = site;
     this.#reads = reads;
     this.#noted = new NotedReads(snapshot, reads);
-    this.#onlyPrefix = following.onlyPrefix ?? "";
-    this.#guard = following.guard;
+    this.#followed = following;
+    this.#live = {
+      repeat: () => void (this.wantsRepeat = true),
+      run: following.guard.currentRun(),
+      resume: following.resume,
+    };
     useGuard(following.guard);
   }
 
   async call<V>(read: (tx: Reader) => V | PromiseLike<V>): Promise<V> {
     const methods = Object.fromEntries(TX_METHODS.map((name) => [name, refuse]));
     const tx = { ...methods, view: refuse, [SCOPE]: (context: Context) => this.#scopeOf(context) };
-    const doubtfulCalls = this.#guard.doubtfulCalls();
+    const { guard } = this.#followed;
+    const doubtfulCalls = guard.doubtfulCalls();
     try {
       return await read(tx);
     } finally {
-      if (this.#guard.doubtfulCalls() > doubtfulCalls) this.#reads.mayBeIncomplete = true;
+      if (guard.doubtfulCalls() > doubtfulCalls) this.#reads.mayBeIncomplete = true;
     }
   }
 
@@ -82,7 +106,7 @@ export class LiveRun {
     if (!this.#isOwn(context))
       throw new TypeError(`${name} belongs to another store or keyspace than its live function`);
     this.#reads.addCollection(context);
-    if (!name.startsWith(this.#onlyPrefix)) {
+    if (!name.startsWith(this.#followed.onlyPrefix ?? "")) {
       this.hasLeftPrefix = true;
       throw new Error(`this run of a live function cannot read ${name}, and is repeated`);
     }
@@ -103,7 +127,7 @@ export class LiveRun {
     const inSnapshot = async <R>(work: (tx: TextTransaction) => Promise<R>): Promise<R> => work(tx);
     const scope: Scope = {
       isShared: true,
-      live: { repeat: () => void (this.wantsRepeat = true) },
+      live: this.#live,
       get: async (key) => (await keyLimit.read(tx, [key]))[0],
       getMany: (keys) => keyLimit.read(tx, keys),
       scan: (range) => listRange(tx, range),
