@@ -127,6 +127,24 @@ describe.each(Object.keys(BACKENDS))("on the %s", (backend) => {
     expect(await tool.delete(1)).toBe(true);
   });
 
+  test("an older program that settles the marker of a newer record leaves it to the newer program", async () => {
+    const { db } = await openStore(backend);
+    const schema = z.object({ id: z.number(), email: z.string().toLowerCase() });
+    const definition = { schema, key: "id", indexes: { email: indexes.email } } as const;
+    const older = await openCollection(db, "users", definition);
+    const migrations = [
+      { name: "same", up: (user: object) => user, olderVersions: "allow" },
+    ] as const;
+    const newer = await openCollection(db, "users", { ...definition, migrations });
+    // A script with the migration but without the schema leaves only the index's marker.
+    const script = await openCollection(db, "users", { key: "id", migrations });
+    await script.put({ id: 1, email: "Ada@example.org" });
+    // A write to a unique index first settles the markers of that index.
+    await older.put({ id: 2, email: "bob@example.com" });
+    expect(await newer.by.email.get("ada@example.org")).toMatchObject({ id: 1 });
+    expect(await newer.verify()).toMatchObject({ problemCount: 0 });
+  });
+
   test("the program later adds its defaults and derived values", async () => {
     const { db } = await openStore(backend);
     const schema = z
