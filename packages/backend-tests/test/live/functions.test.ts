@@ -17,6 +17,12 @@ function snapshotOf(db: Db): Promise<Snapshot> {
 
 type Snapshot = Pick<Db, "get" | "getMany" | "has" | "keys"> & Disposable;
 
+async function all<T>(rows: AsyncIterable<T>): Promise<T[]> {
+  const found: T[] = [];
+  for await (const row of rows) found.push(row);
+  return found;
+}
+
 /** Expects that `escape` is refused if a live function calls it after an `await`. */
 async function expectRefusal(db: Parameters<typeof live>[0], escape: () => unknown, name?: string) {
   await using view = live(db, () => Promise.resolve().then(escape));
@@ -113,7 +119,7 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
       await rows.next();
       // The other rows have now been read in advance.
       await expectRefusal(db, () => rows.next(), String(source));
-      expect(await Array.fromAsync(rows), String(source)).toHaveLength(2);
+      expect(await all(rows), String(source)).toHaveLength(2);
     }
   });
 
@@ -178,8 +184,8 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
       await log.put({ id: 1 }, independent);
       await log.update(1, (old) => ({ ...old, group: 1 }), independent);
       return [
-        await Array.fromAsync(things.keys(independent)),
-        await db.transaction((tx) => Array.fromAsync(things.in(tx).keys()), independent),
+        await all(things.keys(independent)),
+        await db.transaction((tx) => all(things.in(tx).keys()), independent),
       ].flat();
     });
     expect((await view.next()).value).toEqual([1, 2, 1, 2]);
@@ -306,7 +312,7 @@ test("in a browser, a read past in(tx) is refused if it can be attributed, and e
       await expect(live(db, read).next(), String(escape)).rejects.toThrow(ESCAPED);
     let runs = 0;
     await using view = live(db, async (tx) => {
-      await Promise.all([own.in(tx).get(1), Array.fromAsync(own.in(tx).keys())]);
+      await Promise.all([own.in(tx).get(1), all(own.in(tx).keys())]);
       const flag = await escape();
       runs += 1;
       return flag;

@@ -177,10 +177,13 @@ test("without an async context, a run beside a direct call is repeated until non
   let doubtfulCalls = 0;
   const guard: LiveGuard = {
     isOwnCall: () => false,
+    currentRun: () => undefined,
     doubtfulCalls: () => doubtfulCalls,
     outside: (work) => work(),
   };
-  const following: Following = { [FOLLOW]: () => ({ guard, onlyPrefix: undefined }) };
+  const following: Following = {
+    [FOLLOW]: () => ({ guard, onlyPrefix: undefined, resume: undefined }),
+  };
   const transaction: typeof db.transaction = (work, options) =>
     db.transaction((tx) => work({ ...tx, ...following }), options);
   const inBrowser = new Proxy(db, {

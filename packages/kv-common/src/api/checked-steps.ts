@@ -22,7 +22,8 @@ export function checkAsyncSteps<I extends AsyncIterator<unknown>>(
     try {
       check();
     } catch (error) {
-      return Promise.reject(error as Error);
+      // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- it is passed on as it came
+      return Promise.reject(error);
     }
     return next();
   };
