@@ -22,6 +22,7 @@ const LASTING_KEYS = 12_000;
 const LASTING_VALUE_BYTES = 1_000;
 /** Lets each store finish its background work. */
 const REST_MS = 20_000;
+const WITHOUT_BACKGROUND_WORK = ["lmdb", "node:sqlite"];
 
 async function load(store: Store): Promise<Figures> {
   for (let first = 0; first < LASTING_KEYS; first += BATCH) {
@@ -34,14 +35,14 @@ async function load(store: Store): Promise<Figures> {
   return {};
 }
 
-async function age(store: Store, { keys }: Job): Promise<Figures> {
+async function age(store: Store, { keys, store: name }: Job): Promise<Figures> {
   for (let done = 0; done < keys; done += BATCH) {
     const sessions = Array.from({ length: BATCH }, () => `session:${randomUUID()}`);
     await store.putAll(sessions.map((key) => ({ key, value: "signed in" })));
     await store.deleteAll(sessions);
     await sleep(0);
   }
-  await sleep(REST_MS);
+  if (!WITHOUT_BACKGROUND_WORK.includes(name)) await sleep(REST_MS);
   return { mergeRatio: store.mergeRatio?.() };
 }
 

@@ -15,6 +15,7 @@ import { distantClient } from "./parts/distant-client.js";
 import { distantNodes } from "./parts/distant-nodes.js";
 import { documents } from "./parts/documents.js";
 import { failover } from "./parts/failover.js";
+import { feeds } from "./parts/feeds.js";
 import { follow } from "./parts/follow.js";
 import { listings } from "./parts/listings.js";
 import { live } from "./parts/live.js";
@@ -46,6 +47,7 @@ const PARTS = new Map<string, Part>([
   ["plain-http", plainHttp],
   ["transactions", transactions],
   ["collections", collections],
+  ["feeds", feeds],
   ["bursts-store", bursts("store", 100_000)],
   ["bursts-shared", bursts("shared", 100_000)],
   ["bursts", bursts("cluster", 5_000)],
@@ -58,13 +60,11 @@ const PARTS = new Map<string, Part>([
   ["read-only", readOnly],
   ["documents", documents],
   ["command", command],
-  ["restart", restart(100_000)],
-  ["restart-large", restart(1_000_000)],
+  ["restart", restart],
   ["failover", failover],
   ["quorum", quorum],
-  ["split", split(1_000_000)],
-  ["follow", follow(50_000)],
-  ["follow-large", follow(1_000_000)],
+  ["split", split],
+  ["follow", follow],
   ["scale-out", scaleOut],
 ]);
 
@@ -74,7 +74,7 @@ Prints Markdown tables; see docs/benchmarks.md.
   --rounds n       number of interleaved rounds; medians are reported [3]
   --seconds s      duration of one measurement [1]
   --trials n       number of failovers [20]
-  --records n      number of records in the part sizing [100000]
+  --records n      records or keys in the parts sizing, feeds, restart, split and follow [100000]
   --before dir     compare with another built checkout instead of other stores
   --directory d    data directory, on the disk to measure [the temporary directory]
   --no-etcd        skip etcd and all other stores`;

@@ -18,7 +18,7 @@ export interface Settings {
   readonly ms: number;
   /** How often a fault is repeated. */
   readonly trials: number;
-  /** The size of the collection in the part `sizing`. */
+  /** The number of records or keys, in the parts that depend on the size of their data. */
   readonly records: number;
   /** Whether other stores are to be measured. */
   readonly wantsPeers: boolean;

@@ -6,14 +6,15 @@ import { connectEtcd3, startRedis } from "../servers/npm-clients.js";
 import { Titan } from "../servers/titan.js";
 import type { Cell, Part } from "../stage.js";
 
-const LOADS = loadsOf(["put", "get", "mix"], [1, 64, 1024]);
+const LOADS = [...loadsOf(["put", "get"], [1, 64, 1024]), ...loadsOf(["mix"], [64])];
+const WITHOUT_IDS = "Without write IDs";
 
 export const client: Part = async (stage) => {
   const titan = await Titan.start(stage);
   await titan.loadKeys();
   const stores = new Map<string, Store>([
     ["Titan", await titan.connect()],
-    ["Without write IDs", await titan.connect({ exactlyOnce: false })],
+    [WITHOUT_IDS, await titan.connect({ exactlyOnce: false })],
     ["Not pipelined", await titan.connect({ pipelining: false })],
   ]);
   const etcd = await Etcd.start(stage);
@@ -27,7 +28,8 @@ export const client: Part = async (stage) => {
   }
   const { ms } = stage.settings;
   const cells = LOADS.flatMap(({ work, callers, name }) => {
-    const row = [...stores].map(
+    const measured = [...stores].filter(([store]) => work !== "get" || store !== WITHOUT_IDS);
+    const row = measured.map(
       ([store, calls]): Cell => [
         `${name}, ${store}`,
         () => measure(worksOf(calls)[work], callers, ms),

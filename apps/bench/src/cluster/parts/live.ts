@@ -1,11 +1,18 @@
 /**
  * The CPU time of a write with and without live queries. Each of 1,000 customers has a view of their
- * ten newest open orders, and each write adds an order to one of those pages.
+ * ten newest open orders. Each write adds an order to the page of one live query, or lies between
+ * the pages of two live functions and changes none.
  */
 
+import assert from "node:assert/strict";
 import { join } from "node:path";
 import { Bitcask } from "@titan/bitcask";
-import { type LiveView, openCollection, unchecked } from "@titan/collections";
+import {
+  type LiveValues,
+  live as liveFunction,
+  openCollection,
+  unchecked,
+} from "@titan/collections";
 import { fixed, table } from "../../figures.js";
 import { warmUp } from "../../warm-up.js";
 import { cpuMicros } from "../servers/process-cost.js";
@@ -14,6 +21,11 @@ import type { Cell, Part } from "../stage.js";
 
 const CUSTOMERS = 1000;
 const PAGE = 10;
+const PLACES = ["Embedded", "One node"] as const;
+const KINDS = {
+  queries: "It changes the page of one live query",
+  functions: "It changes no live function",
+} as const;
 
 interface Order {
   id: number;
@@ -23,12 +35,15 @@ interface Order {
   note: string;
 }
 
-function orderOf(id: number): Order {
-  return { id, customer: id % CUSTOMERS, status: "open", placed: id, note: "x".repeat(200) };
+function orderOf(id: number, status = "open"): Order {
+  return { id, customer: id % CUSTOMERS, status, placed: id, note: "x".repeat(200) };
 }
 
 /** Reads a live query's pages until the order `id` is the first item. */
-async function readUntil(view: LiveView<Order>, id: number): Promise<void> {
+async function readUntil(
+  view: LiveValues<{ readonly items: readonly Order[] }>,
+  id: number,
+): Promise<void> {
   for (let page = await view.next(); page.done !== true; page = await view.next()) {
     if (page.value.items[0]?.id === id) return;
   }
@@ -52,11 +67,11 @@ async function cellsOf(
     const { user, system } = process.cpuUsage();
     return user + system + cpuMicros(pids);
   };
+  const pageOf = (customer: number) =>
+    ({ prefix: [customer, "open"], reverse: true, limit: PAGE }) as const;
   // Each customer gets one order, so every write causes a page, and none can be skipped.
-  const run = async (viewCount: number): Promise<{ cpuMicros: number }> => {
-    const views = Array.from({ length: viewCount }, (_, customer) =>
-      orders.by.newest.live({ prefix: [customer, "open"], reverse: true, limit: PAGE }),
-    );
+  const queries = async (viewCount: number): Promise<{ cpuMicros: number }> => {
+    const views = Array.from({ length: viewCount }, (_, at) => orders.by.newest.live(pageOf(at)));
     await Promise.all(views.map((view) => view.next()));
     const before = usedMicros();
     const shown = Promise.all(views.map((view, customer) => readUntil(view, nextId + customer)));
@@ -66,11 +81,29 @@ async function cellsOf(
     await Promise.all(views.map((view) => view.return()));
     return figures;
   };
-  await warmUp(async () => ({ opsPerSecond: 1e6 / (await run(CUSTOMERS)).cpuMicros }));
-  return [
-    [`${place}, no views`, () => run(0)],
-    [`${place}, views`, () => run(CUSTOMERS)],
-  ];
+  // Only the last order is open. Once its function has shown it, all earlier changes have arrived.
+  const functions = async (viewCount: number): Promise<{ cpuMicros: number }> => {
+    const views = Array.from({ length: viewCount }, (_, at) =>
+      liveFunction(db, (tx) => orders.in(tx).by.newest.list(pageOf(at))),
+    );
+    await Promise.all(views.map((view) => view.next()));
+    const idle = views.slice(0, -1).map((view) => view.next());
+    const before = usedMicros();
+    const shown = views.slice(-1).map((view) => readUntil(view, nextId + CUSTOMERS - 1));
+    for (let count = 1; count < CUSTOMERS; count++) await orders.insert(orderOf(nextId++, "paid"));
+    await orders.insert(orderOf(nextId++));
+    await Promise.all(shown);
+    const figures = { cpuMicros: (usedMicros() - before) / CUSTOMERS };
+    await Promise.all(views.map((view) => view.return()));
+    for (const { done } of await Promise.all(idle)) assert(done, "an idle function had a value");
+    return figures;
+  };
+  const cells: Cell[] = [];
+  for (const [kind, run] of Object.entries({ queries, functions })) {
+    await warmUp(async () => ({ opsPerSecond: 1e6 / (await run(CUSTOMERS)).cpuMicros }));
+    cells.push([`${place}, no ${kind}`, () => run(0)], [`${place}, ${kind}`, () => run(CUSTOMERS)]);
+  }
+  return cells;
 }
 
 export const live: Part = async (stage) => {
@@ -82,13 +115,12 @@ export const live: Part = async (stage) => {
   await titan.leaders();
   await stage.interleave(await cellsOf("One node", await titan.connect(), titan.pids));
 
-  const rows = ["Embedded", "One node"].map((place) => {
-    const [without, withViews] = [`${place}, no views`, `${place}, views`];
-    const times = [without, withViews].map((label) => fixed(stage.median(label, "cpuMicros")));
-    return [place, ...times, stage.ratio(withViews, without, "cpuMicros")];
-  });
-  return table(
-    ["CPU µs for a write", "No live queries", "1,000 live queries", "With ÷ without"],
-    rows,
+  const rows = Object.entries(KINDS).flatMap(([kind, title]) =>
+    PLACES.map((place) => {
+      const [without, withViews] = [`${place}, no ${kind}`, `${place}, ${kind}`];
+      const times = [without, withViews].map((label) => fixed(stage.median(label, "cpuMicros")));
+      return [title, place, ...times, stage.ratio(withViews, without, "cpuMicros")];
+    }),
   );
+  return table(["CPU µs for a write", "Store", "None open", "1,000 open", "With ÷ without"], rows);
 };

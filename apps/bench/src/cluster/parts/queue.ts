@@ -4,7 +4,6 @@
  */
 
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
 import { EventEmitter, once } from "node:events";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -15,9 +14,9 @@ import { fixed, median, type Row, table } from "../../figures.js";
 import { repeat } from "../../load.js";
 import { type Rate, warmUp } from "../../warm-up.js";
 import { loadClient } from "../servers/npm-clients.js";
+import { hasPostgres, startPostgres } from "../servers/postgresql.js";
 import { cpuMicros, cpuMicrosWithChildren } from "../servers/process-cost.js";
 import { Titan } from "../servers/titan.js";
-import { startPostgres } from "../shop/postgresql-shop.js";
 import type { Cell, Figures, Part, Stage } from "../stage.js";
 
 const ENTRY = "packages/collections/dist/queue/index.js";
@@ -117,11 +116,7 @@ async function titanSubject(
  * in its own loops.
  */
 async function startPeer(stage: Stage): Promise<Subject[]> {
-  const hasPostgres = spawnSync("postgres", ["--version"]).status === 0;
-  if (!hasPostgres) {
-    console.error(`skipping ${PEER}: it needs postgres on the PATH`);
-    return [];
-  }
+  if (!hasPostgres()) return [];
   const { pool, target, pids } = await startPostgres(stage, 1, []);
   const { PgBoss } = loadClient(PEER) as { PgBoss: new (options: object) => Boss };
   const boss = new PgBoss({

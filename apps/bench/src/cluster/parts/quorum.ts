@@ -52,7 +52,7 @@ export const quorum: Part = async (stage) => {
     "Quorum get": plain.get,
   });
   const pauses = await measurePauses(stage, titan, {
-    "Raft put, `retryUnknown`": (at) => client.put(pick(KEYS, at), VALUE, { retryUnknown: true }),
+    "Raft put": raft.put,
     "Quorum put with a context, `retryUnknown`": putWithContext(
       client.quorum("retried", { retryUnknown: true }),
     ),

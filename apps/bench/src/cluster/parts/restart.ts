@@ -17,24 +17,23 @@ const ETCD_TXN_PUTS = 100;
 
 type End = "kill" | "terminate";
 
-export function restart(keys: number): Part {
-  return async (stage) => {
-    for (const sample of [sampleTitan, sampleEtcd]) {
-      await sample(stage, keys);
-      await stage.close();
-    }
-    const of = (how: string, field = "ms"): number => stage.median(`${keys} keys, ${how}`, field);
-    const figures = [keys, of("kill"), of("kill", "cpuMs"), of("terminate"), of("etcd")];
-    const head = ["Keys", "Killed", "CPU time after kill", "Stopped cleanly", "etcd, killed"];
-    return table(head, [figures.map((figure) => fixed(figure))]);
-  };
-}
+export const restart: Part = async (stage) => {
+  const keys = stage.settings.records;
+  for (const sample of [sampleTitan, sampleEtcd]) {
+    await sample(stage, keys);
+    await stage.close();
+  }
+  const of = (how: string, field = "ms"): number => stage.median(`${keys} keys, ${how}`, field);
+  const figures = [keys, of("kill"), of("kill", "cpuMs"), of("terminate"), of("etcd")];
+  const head = ["Keys", "Killed", "CPU time after kill", "Stopped cleanly", "etcd, killed"];
+  return table(head, [figures.map((figure) => fixed(figure))]);
+};
 
 async function sampleTitan(stage: Stage, count: number): Promise<void> {
   const titan = await Titan.start(stage);
   const keys = await titan.keyOfEachShard();
   const client = await titan.connect();
-  const batched = count - SINGLE_PUTS;
+  const batched = Math.max(0, count - SINGLE_PUTS);
   const loadBatch = (batch: number) =>
     untilAnswered(() => client.batch(batchOf(batch, count), { allowNonAtomic: true }));
   await repeat(loadBatch, 4, batched / BATCH_PUTS);
@@ -42,7 +41,7 @@ async function sampleTitan(stage: Stage, count: number): Promise<void> {
     const put = () => client.put(keyOf(batched + at, count), VALUE);
     return put().catch(() => untilAnswered(put));
   };
-  await repeat(load, 2048, SINGLE_PUTS);
+  await repeat(load, 2048, count - batched);
   const stop = (end: End) => Promise.all(titan.nodes.map(({ process }) => process[end]()));
   await stop("kill");
   await client.close();

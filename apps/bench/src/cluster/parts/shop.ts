@@ -18,6 +18,7 @@ const LOADS_PER_SECOND = 64;
 const REST_MS = 50;
 /** A new cluster has one shard. The other two layouts are those of a cluster that has grown. */
 const [DEFAULT, TAGGED, UNTAGGED] = ["Titan", "16 shards, one tag", "16 shards, no tag"];
+const GROWN = [TAGGED, UNTAGGED];
 const PEERS = [
   { name: "MongoDB", program: "mongod", start: startMongoShop },
   { name: "PostgreSQL", program: "postgres", start: startPostgresShop },
@@ -82,18 +83,21 @@ async function compare(stage: Stage, works: readonly (typeof WORKS)[number][]): 
   ];
   for (const one of shops) await one.fill();
   const loads = works.flatMap(([title, work]) =>
-    [1, MOST_CALLERS].map((callers) => {
+    // One caller contends with nobody.
+    (work === "contendedCheckout" ? [MOST_CALLERS] : [1, MOST_CALLERS]).map((callers) => {
       const labelOf = (store: string): string => `${title}, ${callers}, ${store}`;
-      return { title, work, callers, labelOf };
+      // A cluster that has grown has many callers.
+      const measured = shops.filter(({ name }) => callers > 1 || !GROWN.includes(name));
+      return { title, work, callers, labelOf, measured };
     }),
   );
-  const cells = loads.flatMap(({ work, callers, labelOf }) =>
-    shops.map((one): Cell => [labelOf(one.name), () => run(one, work, callers, ms)]),
+  const cells = loads.flatMap(({ work, callers, labelOf, measured }) =>
+    measured.map((one): Cell => [labelOf(one.name), () => run(one, work, callers, ms)]),
   );
-  for (const { work, callers } of loads) {
-    for (const one of shops) {
+  for (const { work, callers, measured } of loads) {
+    for (const one of measured) {
       const sample = () => run(one, work, callers, ms);
-      // Every store gets the same amount of data.
+      // A warm-up of the load would give a fast store far more data.
       await (work === "load" ? sample() : warmUp(sample));
     }
   }
@@ -109,5 +113,8 @@ async function compare(stage: Stage, works: readonly (typeof WORKS)[number][]): 
   ]);
   const ratios = others.map((peer) => `Titan ÷ ${peer}`);
   const head = ["Workload", "Callers", ...stores, ...ratios];
-  return `${table(head, rows)}\n\nPeers: ${peers.versions.join(", ") || "none"}.`;
+  const notes = [`Peers: ${peers.versions.join(", ") || "none"}.`];
+  const { length: shards } = await titan.leaders();
+  if (shards > 1) notes.push(`The new orders made "${DEFAULT}" grow to ${shards} shards.`);
+  return `${table(head, rows)}\n\n${notes.join(" ")}`;
 }

@@ -24,26 +24,25 @@ const THINK_MS = 20;
 const QUIET = { everyMs: 1_000, looks: 15, timeoutMs: 600_000 };
 const MB = 1_000_000;
 
-export function split(keys: number): Part {
-  return async (stage) => {
-    for (let round = 0; round < stage.settings.rounds; round += 1) {
-      for (const index of INDEXES) {
-        await sampleSplit(stage, index, keys);
-        await stage.close();
-      }
+export const split: Part = async (stage) => {
+  const keys = stage.settings.records;
+  for (let round = 0; round < stage.settings.rounds; round += 1) {
+    for (const index of INDEXES) {
+      await sampleSplit(stage, index, keys);
+      await stage.close();
     }
-    const rows = INDEXES.map((index) => {
-      const of = (field: string): number => stage.median(index, field);
-      const figures = [of("pauseMs"), of("trimmingMs"), stage.sum(index, "failures")];
-      const sizes = ["before", "peak", "after"].map((field) => of(field) / MB);
-      const ratio = fixed(of("after") / of("before"), 2);
-      return [index, fixed(keys), ...[...figures, ...sizes].map((one) => fixed(one)), ratio];
-    });
-    const calls = ["Longest call, ms", "While trimming, ms", "Failed calls"];
-    const sizes = ["MB before", "MB at most", "MB after", "After ÷ before"];
-    return table(["Index", "Keys", ...calls, ...sizes], rows);
-  };
-}
+  }
+  const rows = INDEXES.map((index) => {
+    const of = (field: string): number => stage.median(index, field);
+    const figures = [of("pauseMs"), of("trimmingMs"), stage.sum(index, "failures")];
+    const sizes = ["before", "peak", "after"].map((field) => of(field) / MB);
+    const ratio = fixed(of("after") / of("before"), 2);
+    return [index, fixed(keys), ...[...figures, ...sizes].map((one) => fixed(one)), ratio];
+  });
+  const calls = ["Longest call, ms", "While trimming, ms", "Failed calls"];
+  const sizes = ["MB before", "MB at most", "MB after", "After ÷ before"];
+  return table(["Index", "Keys", ...calls, ...sizes], rows);
+};
 
 async function sampleSplit(stage: Stage, index: string, count: number): Promise<void> {
   const titan = await Titan.start(stage, ["--shards", "1", "--index", index]);
