@@ -3,6 +3,7 @@
 import { mkdirSync, mkdtempSync, readdirSync, readlinkSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { freeAddresses } from "@titan/platform";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { nodeHostPorts } from "../../src/host/ports.js";
@@ -115,6 +116,34 @@ describe.each(Object.entries(OPENERS))("%s", (_, open) => {
       expect(openPaths().filter((path) => path.startsWith(moved))).toEqual([]);
     },
   );
+});
+
+test("a host closes only once it has removed the snapshots that were replaced", async () => {
+  const ports = nodePorts();
+  let isUnlinking = false;
+  const allowed = Promise.withResolvers<void>();
+  const unlink = async (path: string) => {
+    isUnlinking = true;
+    await allowed.promise;
+    await ports.fileSystem.unlink(path);
+  };
+  const fileSystem = new Proxy(ports.fileSystem, {
+    get: (target, name) => (name === "unlink" ? unlink : Reflect.get(target, name)?.bind(target)),
+  });
+  const log = await RaftWal.open(join(folder, "log"), ports);
+  const snapshots = { fileSystem, directory: join(folder, "snapshots") };
+  const transport = new MemoryNetwork().transport(1);
+  const host = await RaftHost.start(
+    { nodeId: 1, log, transport, ports: nodeHostPorts(), snapshots },
+    { tickMs: 10 },
+  );
+  const member = await memberOn(host, () => host.close());
+  for (let count = 0; count < 10_000 && !isUnlinking; count += 1) await member.write();
+  const closing = member.close().then(() => "closed");
+  expect(await Promise.race([closing, setTimeout(200, "waiting")])).toBe("waiting");
+  allowed.resolve();
+  await closing;
+  await log.close();
 });
 
 function openPaths(): string[] {

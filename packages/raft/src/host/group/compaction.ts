@@ -57,6 +57,8 @@ export class Compaction {
   #storing: Promise<void> | undefined;
   /** Resolves when the files of outdated transfers are removed. Never rejects. */
   #forgetting: Promise<void> | undefined;
+  /** Resolves when the snapshot files that were replaced are removed. Never rejects. */
+  #removing: Promise<void> | undefined;
   /** The newest snapshot that is in the log, or on its way there. */
   #snapshot: { readonly index: LogIndex; readonly file: string | undefined };
   /** Files to remove once the snapshot at the given index is in the log. */
@@ -136,13 +138,15 @@ export class Compaction {
   }
 
   /**
-   * Writes nothing more to the log. Resolves when no file is being written, because whoever opens
-   * the group next removes the files that the log does not name.
+   * Writes nothing more to the log. Resolves when no file is being written or removed, because the
+   * host then releases the directory, and whoever opens the group next removes the files that the log
+   * does not name.
    */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#storing;
     await this.#forgetting;
+    await this.#removing;
   }
 
   /**
@@ -386,7 +390,10 @@ export class Compaction {
     for (const [by, file] of this.#superseded) {
       if (by > index) continue;
       this.#superseded.delete(by);
-      this.#group.host.files.remove(file).catch((error: unknown) => this.#reportFailure(error));
+      const removal = this.#group.host.files
+        .remove(file)
+        .catch((error: unknown) => this.#reportFailure(error));
+      this.#removing = Promise.all([this.#removing, removal]).then(() => undefined);
     }
   }
 
