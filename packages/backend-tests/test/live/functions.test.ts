@@ -256,6 +256,8 @@ test("a client's mirror refuses a function's reads", async () => {
   const mirror = await db.mirror({ prefix: "flags/" });
   await expectRefusal(db, () => mirror.get("flags/dark"));
   await expectRefusal(db, () => [...mirror]);
+  for (const iterator of [mirror.keys(), mirror.values(), mirror.entries()])
+    await expectRefusal(db, () => iterator.next());
   expect(mirror.size).toBe(0);
 });
 

@@ -1,6 +1,7 @@
 /** A read-only map in memory that follows a range of keys. */
 
 import { inspect } from "node:util";
+import { checkSteps } from "@titan/kv-common";
 import {
   bindContext,
   checkOptions,
@@ -177,15 +178,15 @@ export class LiveMirror<V> implements Mirror<V> {
   }
 
   keys() {
-    return this.#allValues().keys();
+    return this.#checked(this.#allValues().keys());
   }
 
   values() {
-    return this.#allValues().values();
+    return this.#checked(this.#allValues().values());
   }
 
   entries() {
-    return this.#allValues().entries();
+    return this.#checked(this.#allValues().entries());
   }
 
   [Symbol.iterator]() {
@@ -225,6 +226,10 @@ export class LiveMirror<V> implements Mirror<V> {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  #checked<T>(iterator: MapIterator<T>): MapIterator<T> {
+    return checkSteps(iterator, () => this.#transactions.refuseInLiveFunction());
   }
 
   #read(): MirrorContents<V> {
