@@ -29,6 +29,7 @@ export async function checkNeverUsed(
   const inSpool = isInSpool ? ` and remove ${known.storage.location}` : "";
   throw mismatch(
     `${location} had a continuous backup of this cluster, and now has none: check that its volume is mounted. ` +
+      "If another follower has this path, choose a different one. " +
       `If the backup is gone, use a new location, or run \`titan backup forget ${location}\`${inSpool}`,
   );
 }

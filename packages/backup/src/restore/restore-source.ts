@@ -54,7 +54,7 @@ export interface Chosen {
 }
 
 const UNORDERED =
-  "the backup was taken on full disks, so it may have a write and miss an earlier one on another shard";
+  "the backup was taken on full disks or from older nodes, so it may have a write and miss an earlier one on another shard";
 
 /** @returns a warning if the backup is unordered, which the caller must have accepted */
 function acceptDisorder({ ordered, stale }: BackupManifest, options: RestoreOptions): string[] {
