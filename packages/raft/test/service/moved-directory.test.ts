@@ -120,10 +120,10 @@ describe.each(Object.entries(OPENERS))("%s", (_, open) => {
 
 test("a host closes only once it has removed the snapshots that were replaced", async () => {
   const ports = nodePorts();
-  let isUnlinking = false;
+  const unlinked: string[] = [];
   const allowed = Promise.withResolvers<void>();
   const unlink = async (path: string) => {
-    isUnlinking = true;
+    unlinked.push(path);
     await allowed.promise;
     await ports.fileSystem.unlink(path);
   };
@@ -138,7 +138,7 @@ test("a host closes only once it has removed the snapshots that were replaced", 
     { tickMs: 10 },
   );
   const member = await memberOn(host, () => host.close());
-  for (let count = 0; count < 10_000 && !isUnlinking; count += 1) await member.write();
+  for (let count = 0; count < 10_000 && unlinked.length === 0; count += 1) await member.write();
   const closing = member.close().then(() => "closed");
   expect(await Promise.race([closing, setTimeout(200, "waiting")])).toBe("waiting");
   allowed.resolve();
