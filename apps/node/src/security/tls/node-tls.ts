@@ -3,8 +3,10 @@
  * outgoing connections.
  */
 
+import { setMaxListeners } from "node:events";
 import { readFile } from "node:fs/promises";
 import type { Server, Socket } from "node:net";
+import { addAbortSignal } from "node:stream";
 import { checkServerIdentity, type PeerCertificate, type SecureContext, TLSSocket } from "node:tls";
 import { type Clock, reasonOf } from "@titan/platform";
 import { explainHandshake, serverNameIndication } from "@titan/platform/tls";
@@ -88,6 +90,8 @@ export class NodeTls {
   readonly #handshakes: Handshakes[] = [];
   readonly #warnedAtMs = new Map<string, number>();
   readonly #verified: VerifiedConnections;
+  /** Closes the open connections of the Raft port, in both directions. */
+  #raftConnections = connectionCloser();
   #current: Certificates;
   #hosts: readonly string[] = [];
   #reloading: Promise<void> | undefined;
@@ -163,10 +167,13 @@ export class NodeTls {
   raftSecurity(): TcpSecurity {
     const handshakes = this.#handshakesFor("titan-raft", true);
     return {
-      dialOptions: (host) => this.dialOptions(host),
+      dialOptions: (host) => {
+        const options = this.dialOptions(host);
+        return options && { ...options, signal: this.#raftConnections.signal };
+      },
       explain: ({ message }) => explainDial(message),
       accept: (raw, onReady) =>
-        handshakes.accept(raw, (socket) => {
+        handshakes.accept(addAbortSignal(this.#raftConnections.signal, raw), (socket) => {
           const { nodeRefusal } = checkConnection(socket, this.#settings);
           if (nodeRefusal !== undefined) this.#refusedConnections += 1;
           onReady(socket, nodeRefusal);
@@ -289,6 +296,9 @@ export class NodeTls {
     for (const handshakes of this.#handshakes) handshakes.use(next.options);
     if (this.#current.options.ca.some((ca) => !next.options.ca.includes(ca))) {
       this.#verified.noteRemovedAuthority();
+      // The nodes connect again at once, unless their certificates relied on that CA.
+      this.#raftConnections.abort();
+      this.#raftConnections = connectionCloser();
     }
     this.#current = next;
     const expires = new Date(next.expiresAtMs).toISOString();
@@ -301,6 +311,13 @@ export class NodeTls {
     this.#warnedAtMs.set(message, nowMs);
     this.#deps.logger.warn(fields, message);
   }
+}
+
+/** A controller whose signal any number of sockets may listen to. */
+function connectionCloser(): AbortController {
+  const controller = new AbortController();
+  setMaxListeners(0, controller.signal);
+  return controller;
 }
 
 /** Says what to do about a failed handshake with a node; undefined for other failures. */
