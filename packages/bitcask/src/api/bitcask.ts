@@ -75,9 +75,9 @@ export const PREFETCH: unique symbol = Symbol.for("@titan/bitcask.prefetch");
  * write says in `outcome` whether it happened. After a failed write or fsync every call fails with
  * the same code until the store is reopened.
  *
- * Buffers passed in must not change until the promise has settled; buffers handed out are the
- * caller's. A small value's `buffer` is shared with other values and cannot be transferred: copy it
- * (`slice()`) first.
+ * A write copies its keys and values. The key of a read and the bounds of a range must not change
+ * until the promise has settled. Buffers handed out are the caller's. A small value's `buffer` is
+ * shared with other values and cannot be transferred: copy it (`slice()`) first.
  */
 export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | string> {
   /** Gives `queueOf` and `changesOf` access to private fields without adding a public member. */

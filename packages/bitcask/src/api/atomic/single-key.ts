@@ -9,7 +9,7 @@ import { checkCall, toExpiry, toSyncMode, WRITE_OPTIONS } from "../../engine/cal
 import { hasLimits, limitWrites } from "../../engine/call-deadline.js";
 import { type StepNeeds, sizeOf } from "../../engine/write/waiting-calls.js";
 import type { QueuedRecord } from "../../engine/write/write-backlog.js";
-import { toBytes, valueBytes } from "../../model/bytes.js";
+import { toOwnBytes, valueBytes } from "../../model/bytes.js";
 import type { Key } from "../../model/entries.js";
 import { notApplied } from "../../model/errors.js";
 import type { WriteOptions } from "../../model/options.js";
@@ -50,10 +50,11 @@ export function addToCounter(
 export function increment(
   state: LatestState,
   codec: ResolvedCodec<unknown>,
-  key: Uint8Array,
+  given: Uint8Array,
   delta: number,
   options: IncrementOptions,
 ): Promise<IncrementResult> {
+  const key = toOwnBytes(given, "key");
   const { time, options: settings } = state.store;
   const { ttlMs, initialTtlMs } = options;
   const newExpiry = toExpiry({ ttlMs: ttlMs ?? initialTtlMs }, time);
@@ -71,10 +72,11 @@ export function increment(
  */
 export function setExpiry(
   state: LatestState,
-  key: Uint8Array,
+  given: Uint8Array,
   ttlMs: number | undefined,
   options: WriteOptions | undefined,
 ): Promise<boolean> {
+  const key = toOwnBytes(given, "key");
   const expiresAt = toExpiry({ ttlMs }, state.store.time);
   return changeKey(state, key, options, (old) => {
     if (old === undefined) return { records: [], result: false };
@@ -95,16 +97,28 @@ function changeKey<T>(
 /** A `put` or `batch` that can be withdrawn while it waits for room in the queue. */
 export function writeRecords(
   state: LatestState,
-  records: readonly QueuedRecord[],
+  given: readonly QueuedRecord[],
   options: WriteOptions,
 ): Promise<void> {
+  const records = given.map(withOwnBytes);
   const decide = (): Decision<void> => ({ records, result: undefined });
   return changeWithin(state, sizeOf(records).bytes, options, decide, { scope: records });
 }
 
+/** Copies the buffers of a record or condition, which the caller may reuse while its call waits. */
+export function withOwnBytes<T extends Pick<QueuedRecord, "key" | "value">>(given: T): T {
+  const { key, value } = given;
+  if (typeof key === "string" && typeof value === "string") return given;
+  return {
+    ...given,
+    key: typeof key === "string" ? key : toOwnBytes(key, "key"),
+    value: typeof value === "object" ? toOwnBytes(value, "value") : value,
+  };
+}
+
 /** A `delete` that can be withdrawn while it waits for room in the queue. */
 export function deleteKey(state: LatestState, given: Key, options: WriteOptions): Promise<boolean> {
-  const key = toBytes(given, "key");
+  const key = toOwnBytes(given, "key");
   const decide = (): Decision<boolean> => ({
     records: [deletionOf(key)],
     result: state.find(key) !== undefined,

@@ -21,7 +21,7 @@ import type { Key, TxnAnswer, TxnResult } from "../../model/entries.js";
 import type { WriteOptions } from "../../model/options.js";
 import { type Decision, type LatestState, toKeyText, type Version } from "./latest-state.js";
 import type { CasRequest, CasResult, TxnCompare, TxnOperation, TxnRequest } from "./requests.js";
-import { changeWithin } from "./single-key.js";
+import { changeWithin, withOwnBytes } from "./single-key.js";
 
 export type KeyCondition = Condition & {
   readonly key: Uint8Array;
@@ -50,9 +50,9 @@ export function transact(
   options: WriteOptions | undefined,
 ): Promise<ByteResult> {
   const { store } = state;
-  const { conditions } = request;
-  const onSuccess = toOperations(store, request.onSuccess);
-  const onFailure = toOperations(store, request.onFailure);
+  const conditions = request.conditions.map(withOwnBytes);
+  const onSuccess = toOperations(store, request.onSuccess).map(withOwnBytes);
+  const onFailure = toOperations(store, request.onFailure).map(withOwnBytes);
   const scope = [...conditions, ...onSuccess, ...onFailure];
   const bytes = scope.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0);
   const decide = (): Decision<ByteResult> => {

@@ -17,7 +17,7 @@
 import { type Clock, captureContext, type InContext } from "@titan/platform";
 import { warnOnce } from "@titan/platform/portable-checks";
 import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
-import { toBytes } from "../../model/bytes.js";
+import { toOwnBytes } from "../../model/bytes.js";
 import { notApplied } from "../../model/errors.js";
 import type { ResolvedOptions, SyncMode } from "../../model/options.js";
 import { AFTER_HELD_CALLS, type Fences, type Scope } from "./fences.js";
@@ -296,12 +296,12 @@ export function maxRecordBytes(keyBytes: number, value: Uint8Array | string | un
 
 /**
  * Encodes strings immediately, so that an invalid one is refused at the call even though the write
- * waits.
+ * waits. Copies bytes, since the caller may reuse them meanwhile.
  */
 function toEncoded({ key, value, expiresAt }: QueuedRecord): QueuedRecord {
   return {
-    key: toBytes(key, "key"),
-    value: value === undefined ? undefined : toBytes(value, "value"),
+    key: toOwnBytes(key, "key"),
+    value: value === undefined ? undefined : toOwnBytes(value, "value"),
     expiresAt,
   };
 }
