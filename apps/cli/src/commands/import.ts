@@ -79,11 +79,15 @@ async function run(context: CommandContext, path: string | undefined, flags: Imp
   const { print } = context;
   const dryRun = flags.dryRun === true;
   const limits = new ImportLimits(context);
-  const reader = createReader(flags, context, limits);
-  const pass = { file, flags, limits, reader };
   // A file is checked whole first, so that a refusal leaves the keyspace as it was.
-  if (!dryRun && (await isRereadable(context.ports, file))) {
-    await check(context, { ...pass, reader: createReader(flags, context, limits) });
+  const isReadTwice = !dryRun && (await isRereadable(context.ports, file));
+  const mayRepeat = flags.acceptLoss === true;
+  const ignoresRepeats = isReadTwice && !mayRepeat;
+  const reader = createReader({ ...flags, ignoresRepeats }, context, limits);
+  const pass = { file, flags, limits, reader };
+  if (isReadTwice) {
+    const checker = createReader({ ...flags, ignoresRepeats: mayRepeat }, context, limits);
+    await check(context, { ...pass, reader: checker });
   }
   let counts: Counts;
   try {
@@ -146,8 +150,10 @@ async function store(context: CommandContext, { file, flags, reader }: Pass): Pr
   const { client, ports, call, print } = context;
   const meter = new ProgressMeter(ports.clock, await ports.sizeOf(file));
   const lasting = new LastingEntries(context);
-  const window = new PutWindow(lasting.client(), { ...call, ...toLevels(flags) }, ports.clock);
-  const siblings = new SiblingLines(context, flags.acceptLoss === true);
+  const acceptLoss = flags.acceptLoss === true;
+  const options = { ...call, ...toLevels(flags) };
+  using window = new PutWindow(lasting.client(), options, ports.clock, acceptLoss);
+  const siblings = new SiblingLines(context, acceptLoss);
   let lastLine = 0;
   let extraValues = 0;
   let expired = 0;
@@ -237,8 +243,8 @@ Formats, detected from the content, also with gzip, or in UTF-16 with a byte ord
 Strings are stored as text, and other JSON values as JSON. --base64 and --hex decode strings; for JSON lines
 they also need --format jsonl, and an export needs neither.
 In a record, {"base64":"…"} and {"hex":"…"} are bytes, unless you select its fields. "ttlMs" counts from now,
-unless there is an "expiresAtMs"; an entry is skipped if that has passed. Of two entries with one key the later
-one wins. Keys of a collection that already has data, or of an existing queue, are refused.
+unless there is an "expiresAtMs"; an entry is skipped if that has passed. A repeated key needs --accept-loss,
+and its last entry wins. Keys of a collection that already has data, or of an existing queue, are refused.
 
 A file is checked whole before the first write. In a pipe, an invalid entry ends the import, and earlier ones may
 be stored by then. --dry-run only checks, also against the server if it can reach one.

@@ -24,7 +24,7 @@ const MAX_LEAD_MS = 1_000;
 /** The lead decays by this factor with each put, so it halves after about 700 puts. */
 const LEAD_DECAY = 0.999;
 
-export class PutWindow {
+export class PutWindow implements Disposable {
   /** The number of puts that were acknowledged. */
   applied = 0;
   /** The number of acknowledged entries that may expire late, because the correction failed. */
@@ -35,7 +35,7 @@ export class PutWindow {
   readonly failures: { readonly at: Position; readonly error: unknown }[] = [];
   readonly #inFlight = new Set<string>();
   readonly #load: Load;
-  readonly #written = new KeyMemory();
+  readonly #written: KeyMemory | undefined;
   /** The delay that is expected of the next put. */
   #leadMs = 0;
   #wake: () => void = () => {};
@@ -43,7 +43,14 @@ export class PutWindow {
   readonly #call: CommandContext["call"] & QuorumOptions;
   readonly #clock: Clock;
 
-  constructor(client: ByteClient, call: CommandContext["call"] & QuorumOptions, clock: Clock) {
+  /** @param mayRepeat is `false` if the reader refuses repeated keys */
+  constructor(
+    client: ByteClient,
+    call: CommandContext["call"] & QuorumOptions,
+    clock: Clock,
+    mayRepeat = true,
+  ) {
+    this.#written = mayRepeat ? new KeyMemory() : undefined;
     this.#clock = clock;
     this.#load = new Load(new LoadWindow(clock));
     this.#client = client;
@@ -63,7 +70,7 @@ export class PutWindow {
       if (siblings === undefined) this.expired += 1;
       return this.supersede(put);
     }
-    this.#written.add(put.key);
+    this.#written?.add(put.key);
     this.#track(name, bytes, this.#send(put, siblings));
   }
 
@@ -73,7 +80,7 @@ export class PutWindow {
    */
   async supersede(expired: ImportEntry): Promise<void> {
     const name = expired.key.toString("latin1");
-    if (expired.isSibling === true || !this.#written.has(expired.key)) return;
+    if (expired.isSibling === true || this.#written?.has(expired.key) !== true) return;
     while (!this.hasFailed && !this.#hasRoomFor(name, name.length)) await this.#untilNext();
     if (this.hasFailed) return;
     const options = { ...this.#call, retryUnknown: true };
@@ -100,6 +107,10 @@ export class PutWindow {
   /** Resolves when nothing is in flight any more. */
   async settled(): Promise<void> {
     while (this.#inFlight.size > 0) await this.#untilNext();
+  }
+
+  [Symbol.dispose](): void {
+    this.#written?.[Symbol.dispose]();
   }
 
   #hasRoomFor(name: string, bytes: number): boolean {

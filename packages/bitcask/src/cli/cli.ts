@@ -142,8 +142,13 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   },
 
   async load(line, ports) {
-    const reader = createEntryReader(line.input);
-    const { expired, ...result } = await loadEntries(line, ports, reader).finally(() =>
+    const file = line.arguments[1] ?? "-";
+    // A file is checked whole first, so that a refusal leaves the store as it was.
+    const isReadTwice =
+      !line.isDryRun && file !== "-" && (await ports.isRereadable?.(file)) === true;
+    const ignoresRepeats = isReadTwice && line.input.acceptLoss !== true;
+    const reader = createEntryReader({ ...line.input, ignoresRepeats });
+    const { expired, ...result } = await loadEntries(line, ports, reader, isReadTwice).finally(() =>
       warn(reader.warnings, ports),
     );
     const { origin } = reader;
@@ -213,21 +218,22 @@ async function loadEntries(
   line: CommandLine,
   ports: CliPorts,
   reader: EntryReader,
+  isReadTwice: boolean,
 ): Promise<LoadResult> {
   const file = line.arguments[1] ?? "-";
   const source = (): AsyncIterable<Uint8Array> =>
     file === "-" ? ports.stdin : ports.openInput(file);
   const clock = ports.store?.clock ?? new SystemClock();
-  const options = { batchEntries: line.batchLines, clock, showStatus: ports.showStatus };
+  const mayRepeat = line.input.acceptLoss === true;
+  const options = { batchEntries: line.batchLines, clock, mayRepeat, showStatus: ports.showStatus };
   const check = (checker: EntryReader, db?: ImportTarget): Promise<LoadResult> => {
     const target = db && { entries: db.entries.bind(db) };
     return load(undefined, checker.read(source(), target), options);
   };
   if (!line.isDryRun) {
     return withWriter(line, ports, async (db) => {
-      // A file is checked whole first, so that a refusal leaves the store as it was.
-      if (file !== "-" && (await ports.isRereadable?.(file))) {
-        await check(createEntryReader(line.input), db);
+      if (isReadTwice) {
+        await check(createEntryReader({ ...line.input, ignoresRepeats: mayRepeat }), db);
       }
       return load(db, reader.read(source(), db), options);
     });

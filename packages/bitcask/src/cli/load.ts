@@ -21,6 +21,8 @@ const PROGRESS_INTERVAL_MS = 200;
 interface LoadOptions {
   readonly batchEntries: number;
   readonly clock: Clock;
+  /** Is `false` if the reader refuses repeated keys. @default true */
+  readonly mayRepeat?: boolean;
   readonly showStatus?: ((text: string) => void) | undefined;
 }
 
@@ -44,12 +46,12 @@ export class LoadError extends Error {
 export async function load(
   db: Pick<Bitcask, "batch"> | undefined,
   entries: AsyncIterable<ImportEntry>,
-  { batchEntries, clock, showStatus }: LoadOptions,
+  { batchEntries, clock, mayRepeat = true, showStatus }: LoadOptions,
 ): Promise<LoadResult> {
   const result = { entries: 0, batches: 0, expired: 0 };
   let batch: BatchOperation[] = [];
   let batchBytes = 0;
-  const written = new KeyMemory();
+  using written = mayRepeat && db !== undefined ? new KeyMemory() : undefined;
   let last: Position = { line: 0 };
   let loaded = last;
   let shownAtMs = clock.monotonicMs();
@@ -71,13 +73,13 @@ export async function load(
       last = entry;
       if (expiresAtMs === undefined || expiresAtMs > clock.wallMs()) {
         result.entries += 1;
-        written.add(key);
+        written?.add(key);
         batch.push({ type: "put", key, value, ttlMs, expiresAtMs });
         batchBytes += key.length + value.length;
       } else {
         result.expired += 1;
         // The last entry of a key wins even if it has expired, but what the load did not write stays.
-        if (entry.isSibling !== true && written.has(key)) {
+        if (entry.isSibling !== true && written?.has(key) === true) {
           batch.push({ type: "delete", key });
           batchBytes += key.length;
         }

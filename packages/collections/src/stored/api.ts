@@ -58,7 +58,14 @@ export interface StoredReader extends StoredIndexReader {
   readonly by: Readonly<Record<string, StoredIndexReader>>;
 }
 
-/** A dry run of a series of `putMany` calls. It stops looking after a million records and unique values. */
+/** Where a trial keeps an entry for each record and unique value. A `Map` serves if they fit in memory. */
+export interface TrialMemory {
+  get(key: string): string | undefined;
+  set(key: string, value: string): void;
+  delete(key: string): void;
+}
+
+/** A dry run of a series of `putMany` calls. */
 export interface WriteTrial {
   /** Returns the position of the first record that would be a duplicate in a unique index, and why. */
   add(
@@ -97,7 +104,7 @@ export interface StoredCollection extends StoredReader {
    * @throws what `put` throws for a record that does not fit the primary key or an index
    */
   check(record: unknown): string | number;
-  startTrial(): WriteTrial;
+  startTrial(memory: TrialMemory): WriteTrial;
   put(record: unknown, options?: CallOptions): Promise<StoredRecord>;
   insert(record: unknown, options?: CallOptions): Promise<StoredRecord>;
   putMany(records: readonly unknown[], options?: CallOptions): Promise<void>;

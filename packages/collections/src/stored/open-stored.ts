@@ -85,7 +85,7 @@ export async function openStoredCollection(
         readOnly: true,
         maxAttempts: 1,
       }),
-    startTrial: () => new Trial(writer),
+    startTrial: (memory) => new Trial(writer, memory),
     ...writesOf(writer, writeRefusal),
     parseQuery: (query, call) => parseQuery(reader, query, call),
     parseKey: async (text, call) =>

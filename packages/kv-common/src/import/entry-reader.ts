@@ -25,7 +25,6 @@ const MAX_LEADING_BLANKS = 64 * 1024;
 /** Reads one input. Callers check the sizes of keys and values, since their limits differ. */
 export class EntryReader {
   readonly #decoder: RecordDecoder;
-  readonly #seen = new KeyMemory();
   #collections: CollectionGuard | undefined;
   #lastKey: Buffer | undefined;
   #isTable = false;
@@ -78,10 +77,11 @@ export class EntryReader {
     const collections =
       target && new CollectionGuard((range) => target.entries(range), bypassCollections);
     this.#collections = collections;
+    using seen = new KeyMemory();
     const decoded = decodeText(source, this.#decoder.options.encoding);
     try {
       for await (const entry of await this.#open(decoded)) {
-        this.#remember(entry);
+        this.#remember(entry, seen);
         const mark = await collections?.note(entry.key, entry.value);
         const refusal = collections?.refusal();
         if (refusal !== undefined) throw new InputError(refusal, entry);
@@ -111,7 +111,7 @@ export class EntryReader {
     return tableEntries(text, this.#decoder);
   }
 
-  #remember(entry: ImportEntry): void {
+  #remember(entry: ImportEntry, seen: KeyMemory): void {
     const { key } = entry;
     const decoder = this.#decoder;
     const previous = this.#lastKey;
@@ -123,10 +123,10 @@ export class EntryReader {
         decoder.lose(loss, entry);
       } else if (decoder.options.handlesSiblings !== true) decoder.lose(SIBLINGS_LOST, entry);
     }
-    if (decoder.options.isBatch === true || decoder.options.isPlain === true) return;
-    if (!this.#seen.has(key)) this.#seen.add(key);
-    else if (entry.isSibling === true) return;
-    else if (decoder.keyName === "key") {
+    const { isBatch, isPlain, ignoresRepeats } = decoder.options;
+    if (isBatch === true || isPlain === true || ignoresRepeats === true) return;
+    if (seen.add(key) || entry.isSibling === true) return;
+    if (decoder.keyName === "key") {
       decoder.lose("the key occurs earlier in the input, and only its last value is kept", entry);
     } else {
       decoder.lose("the key field is not unique, so only the last record of a key is kept", entry);

@@ -32,3 +32,4 @@ export {
 } from "./records.js";
 export { readStoreKeys } from "./store-keys.js";
 export { decodeText } from "./text.js";
+export { TextMemory } from "./text-memory.js";

@@ -36,6 +36,8 @@ export interface ImportOptions {
    * keys, and `keyField` only serves to find a table's header.
    */
   readonly isPlain?: boolean | undefined;
+  /** Whether another pass over the same input looks for repeated keys, which then saves the work. */
+  readonly ignoresRepeats?: boolean | undefined;
   /** The names of the columns of a table without a header. */
   readonly columns?: readonly string[] | undefined;
   readonly delimiter?: string | undefined;

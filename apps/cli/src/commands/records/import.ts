@@ -9,6 +9,7 @@ import {
   KeyMemory,
   lastCompleteLine,
   type Position,
+  TextMemory,
 } from "@titan/kv-common/import";
 import { createEntryReader } from "@titan/kv-common/import-reader";
 import { reasonOf } from "@titan/platform";
@@ -84,7 +85,8 @@ async function sampleFields({ collection, call }: RecordContext): Promise<FieldS
 
 /** Reads the input as `store` does, and throws what that would meet. It writes nothing. */
 async function check({ collection, call }: RecordContext, pass: Pass): Promise<void> {
-  const trial = collection.startTrial();
+  using memory = new TextMemory();
+  const trial = collection.startTrial(memory);
   for await (const { records, positions } of pass.batches("checking  ")) {
     const duplicate = await trial.add(records, call);
     if (duplicate !== undefined) throw new InputError(duplicate.message, positions[duplicate.at]);
@@ -133,7 +135,6 @@ class Pass {
   readonly #input: Input;
   readonly #isChecked: boolean;
   readonly #cells: CellReader;
-  readonly #keys = new KeyMemory();
 
   /** @param isChecked whether an earlier pass has found that the records fit the collection */
   constructor(context: RecordContext, input: Input, isChecked = false) {
@@ -161,10 +162,11 @@ class Pass {
     this.meter = meter;
     let batch: Batch = { records: [], positions: [] };
     let bytes = 0;
+    using keys = new KeyMemory();
     const chunks = meter.counted(readChunks(ports, file, call.signal));
     for await (const { value, line, item } of this.reader.read(chunks)) {
       const at = { line, item };
-      const record = this.#toRecord(Buffer.from(value).toString(), at);
+      const record = this.#toRecord(Buffer.from(value).toString(), at, keys);
       await this.#checkSize(record, at);
       batch.records.push(record);
       batch.positions.push(at);
@@ -194,7 +196,7 @@ class Pass {
     return batch;
   }
 
-  #toRecord(json: string, at: Position): StoredRecord {
+  #toRecord(json: string, at: Position, keys: KeyMemory): StoredRecord {
     const { collection, flags } = this.#context;
     const { reader } = this;
     if (!reader.isTable && (flags.types ?? flags.decimal) !== undefined)
@@ -217,12 +219,11 @@ class Pass {
       reader.lose(loss, at);
     }
     const key = Buffer.from(JSON.stringify(primaryKey));
-    if (this.#keys.has(key))
+    if (!keys.add(key))
       reader.lose(
         `the field "${collection.definition.key}" is not unique, so only the last record of a key is kept`,
         at,
       );
-    this.#keys.add(key);
     return record;
   }
 
