@@ -15,7 +15,7 @@ const IV_BYTES = 16;
 
 /** Its constructor and queries throw an `InputError` if the database cannot be used. */
 export class TemporaryDatabase implements Disposable {
-  // Both modules are loaded on demand, since most commands and inputs need neither.
+  // Modules are loaded on demand, since most commands and inputs need none of them.
   readonly #crypto = process.getBuiltinModule("node:crypto");
   readonly #secret = this.#crypto.randomBytes(32);
   readonly #salt = this.#crypto.randomBytes(16).toString("base64");
@@ -23,18 +23,8 @@ export class TemporaryDatabase implements Disposable {
   readonly #database: DatabaseSync;
 
   constructor(schema: string) {
-    const sqlite = process.getBuiltinModule("node:sqlite") as
-      | typeof import("node:sqlite")
-      | undefined;
-    if (sqlite === undefined) {
-      throw new InputError("an input this large needs node:sqlite; run the command with Node.js");
-    }
     try {
-      this.#database = new sqlite.DatabaseSync("");
-      // Nothing is ever committed or rolled back.
-      this.#database.exec(
-        `PRAGMA journal_mode = OFF; PRAGMA cache_size = -${CACHE_KIB}; BEGIN; ${schema}`,
-      );
+      this.#database = openDatabase(schema);
     } catch (cause) {
       throw failure(cause);
     }
@@ -52,7 +42,7 @@ export class TemporaryDatabase implements Disposable {
   /** @returns the first row, if any */
   get(sql: string, ...values: SQLInputValue[]): Record<string, unknown> | undefined {
     try {
-      return this.#prepared(sql).get(...values);
+      return this.#prepared(sql).get(...values) ?? undefined;
     } catch (cause) {
       throw failure(cause);
     }
@@ -85,6 +75,28 @@ export class TemporaryDatabase implements Disposable {
       this.#statements.set(sql, statement);
     }
     return statement;
+  }
+}
+
+function openDatabase(schema: string): DatabaseSync {
+  // Bun 1.3 has only its own module, which has the same methods but returns `null` for no row.
+  const Database =
+    process.getBuiltinModule("node:sqlite")?.DatabaseSync ??
+    (process.getBuiltinModule("bun:sqlite") as { Database: typeof DatabaseSync }).Database;
+  const open = (path: string): DatabaseSync => {
+    const database = new Database(path);
+    // Nothing is ever committed or rolled back.
+    database.exec(`PRAGMA journal_mode = OFF; PRAGMA cache_size = -${CACHE_KIB}; BEGIN; ${schema}`);
+    return database;
+  };
+  if (!("deno" in process.versions) || process.platform === "win32") return open("");
+  // Deno needs a path to check its permissions. The open file outlives its name.
+  const { mkdtempSync, rmSync } = process.getBuiltinModule("node:fs");
+  const directory = mkdtempSync(`${process.getBuiltinModule("node:os").tmpdir()}/titan-import-`);
+  try {
+    return open(`${directory}/keys`);
+  } finally {
+    rmSync(directory, { recursive: true });
   }
 }
 

@@ -24,7 +24,7 @@ export class TextMemory implements Disposable {
     if (value !== undefined || database === undefined) return value;
     const digest = database.digest(key);
     const row = database.get("SELECT value FROM entries WHERE digest = unhex(?)", digest);
-    return row && database.decrypt(row.value as Uint8Array);
+    return row && database.decrypt(row["value"] as Uint8Array);
   }
 
   set(key: string, value: string): void {
