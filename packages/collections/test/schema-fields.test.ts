@@ -9,6 +9,7 @@ import { openCollection, unchecked } from "../src/index.js";
 import type { Db } from "./backends.js";
 import { allow } from "./migrations.js";
 import { openStore } from "./open-store.js";
+import { intercepted } from "./queue/support.js";
 
 // oxlint-disable-next-line typescript/no-explicit-any -- each test has other records and indexes
 const open = (db: Db, options: object): Promise<any> =>
@@ -73,6 +74,65 @@ test("a stored index learns that it is derived, and a value that is no longer de
   await older.patch(1, { title: "c" });
   await expect(newer.put({ id: 2, title: "c" })).rejects.toThrow("duplicate");
   expect((await newer.by.slug.list()).items).toEqual([{ id: 1, title: "c", slug: "/c" }]);
+});
+
+describe.each([
+  ["its own transform", z.object({ id: z.number(), tag: z.string().toLowerCase() })],
+  [
+    "a transform of the record",
+    z
+      .object({ id: z.number(), tag: z.string() })
+      .transform((post) => ({ ...post, tag: post.tag.toLowerCase() })),
+  ],
+])("an indexed field that is first converted by %s", (_, schema) => {
+  const indexes = { tag: { fields: ["tag"] } };
+  const plain = { schema: z.object({ id: z.number(), tag: z.string() }), indexes };
+
+  test("needs a migration if a stored value would change", async () => {
+    const { db, dump } = await openStore();
+    const older = await open(db, plain);
+    await older.putMany(Array.from({ length: 600 }, (_, id) => ({ id, tag: "other" })));
+    await older.put({ id: 600, tag: "Birds" });
+    const before = await dump();
+    await expect(open(db, { schema, indexes })).rejects.toMatchObject({
+      code: "COLLECTION_DEFINITION_CHANGED",
+      index: "tag",
+      key: 600,
+    });
+    expect(await dump()).toEqual(before);
+    const migrations = [allow("lower-case", (record) => record)];
+    const newer = await open(db, { schema, indexes, migrations });
+    expect(await newer.by.tag.count({ prefix: ["birds"] })).toBe(1);
+  });
+
+  test("follows what an older program writes during the check", async () => {
+    const { db } = await openStore();
+    const older = await open(db, plain);
+    await older.put({ id: 1, tag: "birds" });
+    let written: Promise<unknown> | undefined;
+    // The first transaction changes the definition, and so follows the check.
+    const racing = intercepted(db, (method, call) => {
+      if (method !== "transaction") return call();
+      written ??= older.put({ id: 2, tag: "Birds" });
+      return written?.then(call);
+    });
+    const newer = await open(racing, { schema, indexes });
+    expect(written).toBeDefined();
+    expect(await newer.by.tag.count({ prefix: ["birds"] })).toBe(2);
+  });
+});
+
+test("a stale derived value that has no marker needs a migration", async () => {
+  const { db, json } = await openStore();
+  const options = { schema: Post.transform(withWords), indexes };
+  await (await open(db, options)).put({ id: 1, title: "pills" });
+  const text = JSON.stringify(await json("c#definition"));
+  await db.put("c#definition", text.replace(',"derived":true', ""));
+  await (await open(db, {})).patch(1, { title: "birds" });
+  await expect(open(db, options)).rejects.toThrow("add a migration");
+  const newer = await open(db, { ...options, migrations: [allow("words", (record) => record)] });
+  const counts = ["pills", "birds"].map((word) => newer.by.word.count({ prefix: [word] }));
+  expect(await Promise.all(counts)).toEqual([0, 1]);
 });
 
 test("renewing a derived value keeps hidden fields, and the value behind a fallback", async () => {

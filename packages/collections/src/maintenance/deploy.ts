@@ -28,6 +28,7 @@ import {
 } from "../records/context/context.js";
 import { lacksDefault } from "../records/writes/unstored-defaults.js";
 import { editDefinition, withEntry } from "./definition-edits.js";
+import { registerDerived } from "./derived-indexes.js";
 import { deleteDropped, ENDED_CHECKS } from "./dropped-keys.js";
 import { buildIndex, missingIndexes, withDeclaredIndexes } from "./index-changes.js";
 import {
@@ -35,7 +36,6 @@ import {
   findDefaults,
   noteUnstoredDefaults,
   registerDefaults,
-  registerDerived,
   withDefaults,
 } from "./indexed-defaults.js";
 import { clearHasMarkers, settleMarkers } from "./marker-sweeps.js";
@@ -73,7 +73,7 @@ export async function deployOnOpen(
   let stored = await register(context, definitions.last, found, !build, options);
   warnIfOlder(context, stored);
   try {
-    await registerDerived(context, stored, found, call).catch(postpone);
+    await registerDerived(context, stored, found, build, call).catch(postpone);
     stored = await registerDefaults(context, stored, found, call);
     stored = await abandonOldChecks(context, stored, call);
     if (!build) {
@@ -126,7 +126,7 @@ export async function deployAll(context: Context, options: BuildOptions): Promis
   const definition = text === undefined ? undefined : definitions.parse(text);
   const found = await findDefaults(context, "all", call);
   let stored = await register(context, definition, found, false, options);
-  await registerDerived(context, stored, found, call);
+  await registerDerived(context, stored, found, true, call);
   stored = await registerDefaults(context, stored, found, call);
   stored = await abandonOldChecks(context, stored, call);
   stored = await migrate(context, stored, options);

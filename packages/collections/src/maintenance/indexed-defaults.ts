@@ -16,7 +16,6 @@ import {
 import { fieldsReadBy } from "../format/conditions.js";
 import { pathsAlong, stepsOf } from "../format/defaults.js";
 import type { DeclaredIndex, StoredDefinition } from "../format/definition.js";
-import type { StoredIndex } from "../format/layout.js";
 import { entryOf, isMigrating, type StoredMigration } from "../format/migration-states.js";
 import { Memory } from "../model/memory.js";
 import type { Context } from "../records/context/context.js";
@@ -116,25 +115,6 @@ export function defaultsOf(index: DeclaredIndex, { paths }: Defaults): string[] 
 
 export function isDerived(index: DeclaredIndex, { derived }: Defaults): boolean {
   return pathsAlong(fieldsReadBy(index)).some((path) => derived.includes(path));
-}
-
-/** Notes in the definition which of the declared indexes have a field that the schema may compute. */
-export async function registerDerived(
-  context: Context,
-  stored: StoredDefinition,
-  found: Defaults,
-  options: CallOptions,
-): Promise<void> {
-  const isNew = (index: StoredIndex): boolean =>
-    !index.derived &&
-    context.declared.some((one) => one.name === index.name && isDerived(one, found));
-  if (!stored.indexes.some(isNew)) return;
-  await editDefinition(context, options, ({ stored: old }) => {
-    const indexes = old.indexes.map(
-      (index): StoredIndex => (isNew(index) ? { ...index, derived: true } : index),
-    );
-    return old.indexes.some(isNew) ? { ...old, indexes } : old;
-  });
 }
 
 /**

@@ -7,7 +7,7 @@ import { attempt, hasFallbackAt, isSameJson } from "@titan/kv-common";
 import { fieldsReadBy } from "../../format/conditions.js";
 import { hasPlainItems } from "../../format/declared-defaults.js";
 import { pathsAlong, remove, stepsOf } from "../../format/defaults.js";
-import { dataOf, keyOf } from "../../format/layout.js";
+import { dataOf, type IndexLayout, keyOf } from "../../format/layout.js";
 import { CollectionError, messageOf } from "../../model/errors.js";
 import { valueAt } from "../codec/added-values.js";
 import { combine } from "../codec/migration-result.js";
@@ -23,10 +23,10 @@ export function withDerivedValues(
   context: Context,
   text: string,
   id: string,
+  indexes: readonly IndexLayout[] = derivedIndexes(context),
 ): EncodedRecord | undefined {
-  const { codec, definitions, layout } = context;
+  const { codec, layout } = context;
   const { schema } = codec;
-  const indexes = definitions.last?.indexes.filter(({ stored }) => derives(context, stored)) ?? [];
   if (schema === undefined || indexes.length === 0) return undefined;
   const read = (stored: string): unknown => attempt(() => codec.toData(codec.decode(stored, id)));
   const [old, asRead] = [dataOf(text), read(text)];
@@ -62,4 +62,8 @@ export function withDerivedValues(
     const message = `the derived values of ${layout.describe(id)} cannot be stored: ${messageOf(cause)}`;
     throw new CollectionError("COLLECTION_DECODE_FAILED", message, { key: keyOf(id), cause });
   }
+}
+
+function derivedIndexes(context: Context): IndexLayout[] {
+  return context.definitions.last?.indexes.filter(({ stored }) => derives(context, stored)) ?? [];
 }

@@ -69,12 +69,20 @@ export async function unstoredIn(
   return paths.filter((path) => !remaining.has(path));
 }
 
-/** The first `limit` records. They are read in short scans, since `timeoutMs` bounds each step. */
 export async function* recordTexts(
-  { store, layout }: Context,
+  context: Context,
   limit: number,
   options: CallOptions,
 ): AsyncGenerator<string> {
+  for await (const [, text] of recordEntries(context, limit, options)) yield text;
+}
+
+/** The first `limit` records. They are read in short scans, since `timeoutMs` bounds each step. */
+export async function* recordEntries(
+  { store, layout }: Context,
+  limit: number,
+  options: CallOptions,
+): AsyncGenerator<[id: string, text: string]> {
   const range = { ...options, prefix: layout.recordPrefix + SEPARATOR };
   let gt: string | undefined;
   for (let count = 0; ; await yieldToEventLoop()) {
@@ -83,7 +91,7 @@ export async function* recordTexts(
     for await (const { key, value } of part) {
       count += 1;
       gt = textOf(key);
-      yield textOf(value);
+      yield [gt.slice(layout.recordPrefix.length), textOf(value)];
     }
     if (count < end || count === limit) return;
   }

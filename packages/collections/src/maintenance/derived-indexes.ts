@@ -1,0 +1,84 @@
+/**
+ * Notes in the definition which indexes have a field that the schema converts or computes. Writers
+ * without that schema then mark their records (see `records/context/markers.ts`).
+ *
+ * Older records may have other values than the schema now gives, and the index would miss them.
+ * Converting them cannot be undone, so the program has to ask for that with a migration.
+ */
+import type { CallOptions } from "@titan/kv-common";
+import type { StoredDefinition } from "../format/definition.js";
+import { dataOf, type IndexLayout, keyOf, type StoredIndex } from "../format/layout.js";
+import { isMigrating } from "../format/migration-states.js";
+import { CollectionError } from "../model/errors.js";
+import { versionOf } from "../records/codec/migrating-codec.js";
+import type { Context } from "../records/context/context.js";
+import { changesEntries, putMarkers } from "../records/context/markers.js";
+import { inOwnLine } from "../records/context/scopes.js";
+import { withDerivedValues } from "../records/writes/derived-values.js";
+import { recordEntries } from "../records/writes/unstored-defaults.js";
+import { fillDefaults } from "../records/writes/writes.js";
+import { editDefinition } from "./definition-edits.js";
+import { type Defaults, isDerived } from "./indexed-defaults.js";
+import { retrying } from "./sweep.js";
+
+/**
+ * @param mayRead whether the stored records may be read to check them
+ * @throws CollectionError `COLLECTION_DEFINITION_CHANGED` if a record needs a migration
+ */
+export async function registerDerived(
+  context: Context,
+  stored: StoredDefinition,
+  found: Defaults,
+  mayRead: boolean,
+  options: CallOptions,
+): Promise<void> {
+  const { store, layout, declared, definitions, codec } = context;
+  const isNew = (index: StoredIndex): boolean =>
+    !index.derived && declared.some((one) => one.name === index.name && isDerived(one, found));
+  if (!stored.indexes.some(isNew)) return;
+  const added = definitions.last?.indexes.filter((index) => isNew(index.stored)) ?? [];
+  // A migration converts every record anyway.
+  const checked = mayRead && !isMigrating(stored, codec.version) ? added : [];
+  await forEachUnconverted(context, checked, options, (id, { name: index }) => {
+    const message = `index "${index}" would miss records such as ${layout.describe(id)}, whose indexed values the schema converts; to store the converted values, add a migration with up: (record) => record`;
+    throw new CollectionError("COLLECTION_DEFINITION_CHANGED", message, { index, key: keyOf(id) });
+  });
+  await editDefinition(context, options, ({ stored: old }) => {
+    const indexes = old.indexes.map(
+      (index): StoredIndex => (isNew(index) ? { ...index, derived: true } : index),
+    );
+    return old.indexes.some(isNew) ? { ...old, indexes } : old;
+  });
+  // Other writers did not mark what they stored during the check.
+  await forEachUnconverted(context, checked, options, (id, index) =>
+    store.transaction(
+      (tx) => putMarkers(context, tx, [layout.markerPrefix(index.id) + id]),
+      inOwnLine(layout, { ...options, independent: true }),
+    ),
+  );
+}
+
+async function forEachUnconverted(
+  context: Context,
+  indexes: readonly IndexLayout[],
+  options: CallOptions,
+  visit: (id: string, index: StoredIndex) => Promise<void>,
+): Promise<void> {
+  if (indexes.length === 0) return;
+  await retrying(async () => {
+    for await (const [id, text] of recordEntries(context, Number.POSITIVE_INFINITY, options)) {
+      for (const index of indexes)
+        if (isUnconverted(context, index, id, text)) await visit(id, index.stored);
+    }
+  });
+}
+
+function isUnconverted(context: Context, index: IndexLayout, id: string, text: string): boolean {
+  const data = dataOf(text);
+  if (data === undefined || versionOf(data) !== context.codec.version) return false;
+  if (withDerivedValues(context, text, id, [index]) === undefined) return false;
+  // A missing value is stored without a migration, since that loses nothing.
+  fillDefaults(context, data);
+  const renewed = withDerivedValues(context, JSON.stringify(data), id, [index]);
+  return renewed !== undefined && changesEntries(context, id, data, renewed.data);
+}
