@@ -6,6 +6,7 @@
  */
 import { type BufferedWrite, conditionTest, toLatin1 } from "@titan/kv-common";
 import type { TxnCompare } from "../../api/atomic/requests.js";
+import { withOwnBytes } from "../../api/atomic/single-key.js";
 import type { ByteResult, ByteTxn, KeyCondition, Step } from "../../api/atomic/transaction.js";
 import { batchRecords, type ExpiryTime } from "../../engine/call-arguments.js";
 import type { TxnAnswer } from "../../model/entries.js";
@@ -24,9 +25,9 @@ export function transact(
   request: ByteTxn,
   options: WriteOptions | undefined,
 ): Promise<ByteResult> {
-  const { conditions } = request;
-  const then = checkSteps(handle, request.onSuccess);
-  const otherwise = checkSteps(handle, request.onFailure);
+  const conditions = request.conditions.map(withOwnBytes);
+  const then = checkSteps(handle, request.onSuccess).map(withOwnBytes);
+  const otherwise = checkSteps(handle, request.onFailure).map(withOwnBytes);
   if (!conditions.some((condition) => condition.type === "value" && condition.refine)) {
     const plain = { if: conditions.map(toCompare), then, otherwise };
     const rounded = conditions.map((one) => one.type === "value" && one.roundsFractions === true);
