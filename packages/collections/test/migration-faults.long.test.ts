@@ -390,13 +390,17 @@ test("a declared default is indexed for later writes, and build() indexes stored
 test("opening does not scan all records if the schema declares no default for an indexed field", async () => {
   const { db, old, dump } = await withOldWriter();
   let reads = 0;
-  const schema = z
-    .object({ id: z.number(), state: z.coerce.date().optional(), n: z.number().default(1) })
-    .refine(() => ++reads > 0);
+  const newSchema = () =>
+    z
+      .object({ id: z.number(), state: z.coerce.date().optional(), n: z.number().default(1) })
+      .refine(() => ++reads > 0);
   await old.putMany(range(100).map((id) => ({ id })));
   await openCollection(db, "c", BY_STATE);
   const [[key, definition], ...records] = (await dump()) as [[string, string], ...unknown[]];
-  await openCollection(db, "c", { ...BY_STATE, schema });
+  // The first opening checks the records, since the schema converts the field.
+  await openCollection(db, "c", { ...BY_STATE, schema: newSchema() });
+  reads = 0;
+  await openCollection(db, "c", { ...BY_STATE, schema: newSchema() });
   // The only write notes that the schema converts the field.
   const noted = definition.replace('"state":"ready"', '"state":"ready","derived":true');
   expect([reads, await dump()]).toEqual([8, [[key, noted], ...records]]);

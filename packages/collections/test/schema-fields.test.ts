@@ -99,6 +99,7 @@ describe.each([
       index: "tag",
       key: 600,
     });
+    await expect(open(db, { schema, indexes, build: false })).rejects.toThrow("add a migration");
     expect(await dump()).toEqual(before);
     const migrations = [allow("lower-case", (record) => record)];
     const newer = await open(db, { schema, indexes, migrations });

@@ -368,10 +368,10 @@ test("update stores a transform's output in an indexed field, but no fallback", 
   const db = await openStore();
   const indexes = { both: { fields: ["email", "role"] } } as const;
   const bare = await openCollection(db, "users", { key: "id", indexes });
-  await bare.put({ id: 1, n: 1, email: "Ada@x", role: "owner" });
   const serial = z.number().default(() => ++count);
   const schema = z.object({ id: z.number(), n: z.number(), email: lower, role, serial });
   const users = await openCollection(db, "users", { schema, key: "id", indexes });
+  await bare.put({ id: 1, n: 1, email: "Ada@x", role: "owner" });
   await users.update(1, (user) => user && { ...user, n: 2 });
   expect(await bare.get(1)).toMatchObject({ n: 2, email: "ada@x", role: "owner" });
 });
@@ -412,13 +412,13 @@ test.each([openStore, connect])(
     const db: Data = await open();
     const indexes = { email: { fields: ["team", "email"], unique: true } } as const;
     const bare = await openCollection(db, "users", { key: "id", indexes });
+    const schema = z.object({ id: z.number(), team: z.number(), email: lower, n: z.number() });
+    const users = await openCollection(db, "users", { schema, key: "id", indexes });
     await bare.putMany([
       { id: 1, team: 1, email: "A", n: 1 },
       { id: 2, team: 1, email: "a", n: 1 },
       { id: 3, team: 2, email: "a", n: 1 },
     ]);
-    const schema = z.object({ id: z.number(), team: z.number(), email: lower, n: z.number() });
-    const users = await openCollection(db, "users", { schema, key: "id", indexes });
     await users.update(1, (user) => user && { ...user, n: 2 });
     const moved = users.update(1, (user) => user && { ...user, team: 2 });
     await expect(moved).rejects.toMatchObject({ code: "COLLECTION_DUPLICATE" });

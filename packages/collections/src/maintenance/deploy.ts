@@ -4,6 +4,7 @@
  *
  * 1. New migrations are *checked*: tried on all records without changing any.
  * 2. They are added to the definition, together with their names and the new indexes.
+ *    If an indexed field has its first transform, the stored records are checked against it.
  * 3. Their results and the defaults of indexed fields are stored.
  * 4. The new indexes are built.
  * 5. An index that has gained `includeMissing` gets the entries that it lacks.
@@ -73,7 +74,7 @@ export async function deployOnOpen(
   let stored = await register(context, definitions.last, found, !build, options);
   warnIfOlder(context, stored);
   try {
-    await registerDerived(context, stored, found, build, call).catch(postpone);
+    await registerDerived(context, stored, found, call).catch(postpone);
     stored = await registerDefaults(context, stored, found, call);
     stored = await abandonOldChecks(context, stored, call);
     if (!build) {
@@ -126,7 +127,7 @@ export async function deployAll(context: Context, options: BuildOptions): Promis
   const definition = text === undefined ? undefined : definitions.parse(text);
   const found = await findDefaults(context, "all", call);
   let stored = await register(context, definition, found, false, options);
-  await registerDerived(context, stored, found, true, call);
+  await registerDerived(context, stored, found, call);
   stored = await registerDefaults(context, stored, found, call);
   stored = await abandonOldChecks(context, stored, call);
   stored = await migrate(context, stored, options);

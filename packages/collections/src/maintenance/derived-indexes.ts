@@ -21,15 +21,11 @@ import { editDefinition } from "./definition-edits.js";
 import { type Defaults, isDerived } from "./indexed-defaults.js";
 import { retrying } from "./sweep.js";
 
-/**
- * @param mayRead whether the stored records may be read to check them
- * @throws CollectionError `COLLECTION_DEFINITION_CHANGED` if a record needs a migration
- */
+/** @throws CollectionError `COLLECTION_DEFINITION_CHANGED` if a record needs a migration */
 export async function registerDerived(
   context: Context,
   stored: StoredDefinition,
   found: Defaults,
-  mayRead: boolean,
   options: CallOptions,
 ): Promise<void> {
   const { store, layout, declared, definitions, codec } = context;
@@ -38,7 +34,7 @@ export async function registerDerived(
   if (!stored.indexes.some(isNew)) return;
   const added = definitions.last?.indexes.filter((index) => isNew(index.stored)) ?? [];
   // A migration converts every record anyway.
-  const checked = mayRead && !isMigrating(stored, codec.version) ? added : [];
+  const checked = isMigrating(stored, codec.version) ? [] : added;
   await forEachUnconverted(context, checked, options, (id, { name: index }) => {
     const message = `index "${index}" would miss records such as ${layout.describe(id)}, whose indexed values the schema converts; to store the converted values, add a migration with up: (record) => record`;
     throw new CollectionError("COLLECTION_DEFINITION_CHANGED", message, { index, key: keyOf(id) });
