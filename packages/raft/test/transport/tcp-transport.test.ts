@@ -1,3 +1,4 @@
+import { getEventListeners } from "node:events";
 import type { PeerCertificate } from "node:tls";
 import { freeAddress } from "@titan/platform";
 import { afterEach, describe, expect, test } from "vitest";
@@ -267,4 +268,18 @@ test("the transport connects again after loading its TLS settings has failed", a
   await until(() => dials === 1);
   node.clock.advance(5000);
   await until(() => server.peers.length === 1);
+});
+
+test("a signal in the TLS settings lets go of a closed connection", async () => {
+  const server = await RawServer.listen();
+  closers.push(() => server.close());
+
+  const { signal } = new AbortController();
+  const dialOptions = () => ({ signal, rejectUnauthorized: false });
+  const security = { dialOptions, explain: () => undefined, accept: () => undefined };
+  const node = await startNode({ security, peers: { 2: server.address } });
+  await until(() => server.peers.length === 1);
+  expect(getEventListeners(signal, "abort")).toHaveLength(1);
+  await node.transport.close();
+  await until(() => getEventListeners(signal, "abort").length === 0);
 });
