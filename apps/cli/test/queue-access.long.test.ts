@@ -48,20 +48,13 @@ test("a permission error names the queue's prefix, and a grant on that prefix gi
   await queue.work((job) => job === "scheduled" && scheduled.abort(), { signal: scheduled.signal });
   expect([await queue.cancel("k"), await queue.cancel("s")]).toEqual([false, true]);
 
-  // These grants were enough for a worker of 0.7.0.
+  // With these grants, a worker could take a job but not see its key.
   for (const part of ["job#", "dead#", "format", "probe"])
     await run(`role grant narrow read,write --prefix ${prefix}${part}`, admin);
   await run("user create narrow --role narrow", admin);
   await using narrowDb = connect(JSON.parse(await run("token create narrow --json", admin)).token);
   const narrow = await openQueue(narrowDb, "mails");
   await queue.add("keyed", { key: "k" });
-  await narrow.add("last", { delayMs: 500 });
-  const seen: unknown[] = [];
-  const done = new AbortController();
-  await narrow.work((job) => seen.push(job) && job === "last" && done.abort(), {
-    signal: done.signal,
-    onError: (error) => seen.push(error),
-  });
-  expect(seen.slice(-2)).toEqual(["keyed", "last"]);
-  expect(seen.filter((item) => item instanceof Error)).toMatchObject([{ message }]);
+  await expect(narrow.work(() => {})).rejects.toMatchObject(refusal);
+  expect(await queue.get("k")).toMatchObject({ state: "due" });
 });
