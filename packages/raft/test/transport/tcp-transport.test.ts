@@ -273,7 +273,6 @@ test("the transport connects again after loading its TLS settings has failed", a
 test("a signal in the TLS settings lets go of a closed connection", async () => {
   const server = await RawServer.listen();
   closers.push(() => server.close());
-
   const { signal } = new AbortController();
   const dialOptions = () => ({ signal, rejectUnauthorized: false });
   const security = { dialOptions, explain: () => undefined, accept: () => undefined };

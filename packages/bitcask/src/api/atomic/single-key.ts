@@ -106,7 +106,9 @@ export function writeRecords(
 }
 
 /** Copies the buffers of a record or condition, which the caller may reuse while its call waits. */
-export function withOwnBytes<T extends Pick<QueuedRecord, "key" | "value">>(given: T): T {
+export function withOwnBytes<T extends Pick<QueuedRecord, "key"> & Partial<QueuedRecord>>(
+  given: T,
+): T {
   const { key, value } = given;
   if (typeof key === "string" && typeof value === "string") return given;
   return {
