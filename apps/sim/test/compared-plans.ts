@@ -2,7 +2,7 @@
 export const REGRESSIONS = [
   {
     bug: "repaired-node-refuses-to-succeed",
-    seed: 30,
+    seed: 597,
     measure: /with the operator, .*, (failed calls|stalled ms)/,
   },
   {
@@ -20,5 +20,6 @@ export const REGRESSIONS = [
 /** The plans that CI runs. */
 export const SHORT_FORM: readonly number[] = [
   ...Array.from({ length: 26 }, (_, at) => at + 1),
+  30,
   ...REGRESSIONS.map(({ seed }) => seed),
 ];
