@@ -402,6 +402,9 @@ test("opening does not scan all records if the schema declares no default for an
   reads = 0;
   await openCollection(db, "c", { ...BY_STATE, schema: newSchema() });
   // The only write notes that the schema converts the field.
-  const noted = definition.replace('"state":"ready"', '"state":"ready","derived":true');
+  const noted = definition.replace(
+    '"state":"ready"',
+    '"state":"ready","derived":true,"converted":["state"]',
+  );
   expect([reads, await dump()]).toEqual([8, [[key, noted], ...records]]);
 });

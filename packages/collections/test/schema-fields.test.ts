@@ -21,6 +21,8 @@ const withWords = <T extends { title: string }>(post: T) => ({
   words: post.title.split(" "),
 });
 const indexes = { word: { fields: ["words[]"] } };
+/** What a definition of 0.8.0 lacks. */
+const DERIVED = /,"derived":true,"converted":\[.*?\]/;
 
 describe.each<[string, unknown]>([
   ["zod", Post.transform(withWords)],
@@ -68,7 +70,7 @@ test("a stored index learns that it is derived, and a value that is no longer de
   const options = { schema, indexes: { slug: { fields: ["slug"], unique: true } } };
   await (await open(db, options)).putMany(["a", "b"].map((title, id) => ({ id, title })));
   const text = JSON.stringify(await json("c#definition"));
-  await db.put("c#definition", text.replace(',"derived":true', ""));
+  await db.put("c#definition", text.replace(DERIVED, ""));
   const [newer, older] = [await open(db, options), await open(db, { schema: Post })];
   await older.patch(0, { title: "" });
   await older.patch(1, { title: "c" });
@@ -106,6 +108,14 @@ describe.each([
     expect(await newer.by.tag.count({ prefix: ["birds"] })).toBe(1);
   });
 
+  test("needs a further migration for a record that has had an unfinished one", async () => {
+    const { db } = await openStore();
+    await (await open(db, plain)).put({ id: 1, tag: "other" });
+    const migrations = [allow("first", (record) => record)];
+    await (await open(db, { ...plain, migrations, build: false })).put({ id: 2, tag: "Birds" });
+    await expect(open(db, { schema, indexes, migrations })).rejects.toThrow("add a migration");
+  });
+
   test("follows what an older program writes during the check", async () => {
     const { db } = await openStore();
     const older = await open(db, plain);
@@ -123,12 +133,51 @@ describe.each([
   });
 });
 
+describe("a further converted field of an index", () => {
+  const indexes = { tag: { fields: ["tag", "title"] } };
+  const earlier = z.object({ id: z.number(), tag: z.string(), title: z.string().trim() });
+  const later = { schema: earlier.extend({ tag: z.string().toLowerCase() }), indexes };
+
+  test("needs a migration if a stored value would change", async () => {
+    const { db } = await openStore();
+    await (await open(db, { schema: earlier, indexes })).put({ id: 1, tag: "Birds", title: "a" });
+    await expect(open(db, later)).rejects.toThrow("add a migration");
+  });
+
+  test("follows marked records, and a program that converts only the other field", async () => {
+    const { db } = await openStore();
+    const older = await open(db, { schema: earlier, indexes });
+    await (await open(db, {})).put({ id: 1, tag: "Birds", title: " a" });
+    const newer = await open(db, later);
+    await older.put({ id: 2, tag: "BIRDS", title: "b" });
+    expect(await newer.by.tag.count({ prefix: ["birds"] })).toBe(2);
+  });
+
+  test("is converted even if that program has queried the index first", async () => {
+    const { db } = await openStore();
+    const older = await open(db, { schema: earlier, indexes });
+    const newer = await open(db, later);
+    await older.put({ id: 2, tag: "BIRDS", title: "b" });
+    await older.by.tag.count();
+    expect(await newer.by.tag.count({ prefix: ["birds"] })).toBe(1);
+  });
+
+  test("can lose its transform with a migration, while the other field keeps its own", async () => {
+    const { db } = await openStore();
+    await open(db, later);
+    const migrations = [allow("keep-case", (record) => record)];
+    const newest = await open(db, { schema: earlier, indexes, migrations });
+    await (await open(db, { migrations })).put({ id: 1, tag: "Birds", title: " a" });
+    expect(await newest.by.tag.count({ prefix: ["Birds", "a"] })).toBe(1);
+  });
+});
+
 test("a stale derived value that has no marker needs a migration", async () => {
   const { db, json } = await openStore();
   const options = { schema: Post.transform(withWords), indexes };
   await (await open(db, options)).put({ id: 1, title: "pills" });
   const text = JSON.stringify(await json("c#definition"));
-  await db.put("c#definition", text.replace(',"derived":true', ""));
+  await db.put("c#definition", text.replace(DERIVED, ""));
   await (await open(db, {})).patch(1, { title: "birds" });
   await expect(open(db, options)).rejects.toThrow("add a migration");
   const newer = await open(db, { ...options, migrations: [allow("words", (record) => record)] });

@@ -8,7 +8,7 @@
 import type { CallOptions } from "@titan/kv-common";
 import type { StoredDefinition } from "../format/definition.js";
 import { dataOf, type IndexLayout, keyOf, type StoredIndex } from "../format/layout.js";
-import { isMigrating } from "../format/migration-states.js";
+import { isMigrating, newestVersionOf } from "../format/migration-states.js";
 import { CollectionError } from "../model/errors.js";
 import { versionOf } from "../records/codec/migrating-codec.js";
 import type { Context } from "../records/context/context.js";
@@ -18,7 +18,7 @@ import { withDerivedValues } from "../records/writes/derived-values.js";
 import { recordEntries } from "../records/writes/unstored-defaults.js";
 import { fillDefaults } from "../records/writes/writes.js";
 import { editDefinition } from "./definition-edits.js";
-import { type Defaults, isDerived } from "./indexed-defaults.js";
+import { type Defaults, derivedPaths } from "./indexed-defaults.js";
 import { retrying } from "./sweep.js";
 
 /** @throws CollectionError `COLLECTION_DEFINITION_CHANGED` if a record needs a migration */
@@ -28,22 +28,25 @@ export async function registerDerived(
   found: Defaults,
   options: CallOptions,
 ): Promise<void> {
-  const { store, layout, declared, definitions, codec } = context;
-  const isNew = (index: StoredIndex): boolean =>
-    !index.derived && declared.some((one) => one.name === index.name && isDerived(one, found));
-  if (!stored.indexes.some(isNew)) return;
-  const added = definitions.last?.indexes.filter((index) => isNew(index.stored)) ?? [];
-  // A migration converts every record anyway.
-  const checked = isMigrating(stored, codec.version) ? [] : added;
-  await forEachUnconverted(context, checked, options, (id, { name: index }) => {
+  const { store, layout, definitions, codec } = context;
+  // An older program cannot check the newer records.
+  if (codec.version < newestVersionOf(stored)) return;
+  const updated = (index: StoredIndex): StoredIndex =>
+    withConverted(context, index, found, isMigrating(stored, codec.version));
+  if (stored.indexes.every((index) => updated(index) === index)) return;
+  const checked = (definitions.last?.indexes ?? []).filter(({ stored: index }) =>
+    updated(index).converted?.some((path) => !index.converted?.includes(path)),
+  );
+  await forEachUnconverted(context, checked, options, async (id, { id: indexId, name: index }) => {
+    // A marked record is converted before a query reads the index.
+    for (const reason of [indexId, `${codec.version}`])
+      if (await store.has(layout.markerPrefix(reason) + id, options)) return;
     const message = `index "${index}" would miss records such as ${layout.describe(id)}, whose indexed values the schema converts; to store the converted values, add a migration with up: (record) => record`;
     throw new CollectionError("COLLECTION_DEFINITION_CHANGED", message, { index, key: keyOf(id) });
   });
   await editDefinition(context, options, ({ stored: old }) => {
-    const indexes = old.indexes.map(
-      (index): StoredIndex => (isNew(index) ? { ...index, derived: true } : index),
-    );
-    return old.indexes.some(isNew) ? { ...old, indexes } : old;
+    const indexes = old.indexes.map(updated);
+    return indexes.every((index, at) => index === old.indexes[at]) ? old : { ...old, indexes };
   });
   // Other writers did not mark what they stored during the check.
   await forEachUnconverted(context, checked, options, (id, index) =>
@@ -52,6 +55,26 @@ export async function registerDerived(
       inOwnLine(layout, { ...options, independent: true }),
     ),
   );
+}
+
+/**
+ * Adds the paths that the program converts. Returns `index` itself if nothing changes.
+ * @param replaces whether to remove the other paths. Only a migration shows that a program without
+ *   a transform is the newer one.
+ */
+function withConverted(
+  { declared }: Context,
+  index: StoredIndex,
+  found: Defaults,
+  replaces: boolean,
+): StoredIndex {
+  const declaration = declared.find(({ name }) => name === index.name);
+  const own = declaration === undefined ? [] : derivedPaths(declaration, found);
+  if (own.length === 0) return index;
+  const old = index.converted ?? [];
+  const kept = old.filter((path) => !replaces || own.includes(path));
+  const converted = [...new Set([...kept, ...own])];
+  return converted.join() === old.join() ? index : { ...index, derived: true, converted };
 }
 
 async function forEachUnconverted(
@@ -71,6 +94,7 @@ async function forEachUnconverted(
 
 function isUnconverted(context: Context, index: IndexLayout, id: string, text: string): boolean {
   const data = dataOf(text);
+  // A record of an earlier version is converted by its migration.
   if (data === undefined || versionOf(data) !== context.codec.version) return false;
   if (withDerivedValues(context, text, id, [index]) === undefined) return false;
   // A missing value is stored without a migration, since that loses nothing.

@@ -20,7 +20,7 @@ import { type Build, runBuild } from "./builds.js";
 import { checkRecords } from "./checks.js";
 import { editDefinition } from "./definition-edits.js";
 import { deleteDropped } from "./dropped-keys.js";
-import { type Defaults, defaultsOf, isDerived } from "./indexed-defaults.js";
+import { type Defaults, defaultsOf, derivedPaths } from "./indexed-defaults.js";
 import { listOf } from "./sweep.js";
 
 const MAX_INDEXES = 64;
@@ -68,6 +68,7 @@ export async function withDeclaredIndexes(
     while (await isUsed((id = `${index.name}.${++lastIndex}`))) dropped.push(id);
     tx.delete(layout.buildKey(id));
     const defaults = defaultsOf(index, found);
+    const converted = derivedPaths(index, found);
     const isUnknown = found.isUnknown && mayHaveOlderWriters;
     indexes.push({
       id,
@@ -75,7 +76,7 @@ export async function withDeclaredIndexes(
       state: "building",
       ...(version > 0 && { version }),
       ...((defaults.length > 0 || isUnknown) && { defaults }),
-      ...(isDerived(index, found) && { derived: true }),
+      ...(converted.length > 0 && { derived: true, converted }),
     });
   }
   return { ...old.stored, indexes, lastIndex, dropped };

@@ -113,8 +113,8 @@ export function defaultsOf(index: DeclaredIndex, { paths }: Defaults): string[] 
   return pathsAlong(fieldsReadBy(index)).filter((path) => paths.includes(path));
 }
 
-export function isDerived(index: DeclaredIndex, { derived }: Defaults): boolean {
-  return pathsAlong(fieldsReadBy(index)).some((path) => derived.includes(path));
+export function derivedPaths(index: DeclaredIndex, { derived }: Defaults): string[] {
+  return pathsAlong(fieldsReadBy(index)).filter((path) => derived.includes(path));
 }
 
 /**
