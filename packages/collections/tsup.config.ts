@@ -7,6 +7,8 @@ function queueBuild(format: "esm" | "cjs", main: string): Options {
     entry: ["src/queue/index.ts"],
     outDir: "dist/queue",
     format,
+    // One readable copy is enough. Names stay, so stack traces still show them.
+    minifyWhitespace: format === "cjs",
     esbuildPlugins: [
       {
         name: "one-error-class",
