@@ -309,12 +309,14 @@ export const WATCHES: readonly Behaviour[] = [
         await using watch = origin.watch({ prefix });
         await begun(watch);
         const from = JSON.parse(JSON.stringify(watch.position)) as typeof watch.position;
-        const resumed = views.map(async (view) => {
+        // One at a time, since the fetch client limits its open watches.
+        const resumed: string[] = [];
+        for (const view of views) {
           await using events = view.watch({ prefix, from });
           const end = (await endOf(events.next())) as { readonly code?: string };
-          return end.code ?? "resumed";
-        });
-        ends.push(await Promise.all(resumed));
+          resumed.push(end.code ?? "resumed");
+        }
+        ends.push(resumed);
       }
       return ends;
     },
