@@ -1,7 +1,7 @@
 /** Runs the crash model on each backend, and shows that it finds each planted bug. */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { compileFunction } from "node:vm";
+import { pathToFileURL } from "node:url";
 import { seedFrom } from "@titan/bitcask/testing";
 import { openQueue } from "@titan/collections/queue";
 import { describe, expect, test } from "vitest";
@@ -59,12 +59,19 @@ describe.each(Object.entries(SITES))("on the %s", (_, start) => {
 test.each(PLANTED_BUGS)(
   "the crash model detects the planted bug: $name",
   async ({ before, after, breaks }) => {
-    const file = createRequire(import.meta.url).resolve("@titan/collections/queue");
+    const file = new URL("../../../collections/dist/queue/index.js", import.meta.url);
     const parts = readFileSync(file, "utf8").split(before);
     expect(parts.length, before).toBe(2);
-    const planted = { exports: { openQueue }, require: createRequire(file) };
-    compileFunction(parts.join(after), ["module", "require"])(planted, planted.require);
-    const model = new CrashModel(planted.exports.openQueue, await SITES["store"]!(), FIRST_SEED);
+    // A data URL has no folder from which to resolve the imports.
+    const urlOf = (name: string) =>
+      JSON.stringify(pathToFileURL(createRequire(file).resolve(name)));
+    const code = parts
+      .join(after)
+      .replaceAll(/"(\.\.\/index\.js|croner)"/g, (_, name: string) => urlOf(name));
+    const planted = (await import(`data:text/javascript,${encodeURIComponent(code)}`)) as {
+      openQueue: typeof openQueue;
+    };
+    const model = new CrashModel(planted.openQueue, await SITES["store"]!(), FIRST_SEED);
     await expect(model.run()).rejects.toThrow(breaks);
   },
 );
