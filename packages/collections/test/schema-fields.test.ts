@@ -131,6 +131,23 @@ describe.each([
     expect(written).toBeDefined();
     expect(await newer.by.tag.count({ prefix: ["birds"] })).toBe(2);
   });
+
+  test("is checked again if the program dies after it has changed the definition", async () => {
+    const { db } = await openStore();
+    const older = await open(db, plain);
+    let transactions = 0;
+    const dying = intercepted(db, (method, call) => {
+      if (method !== "transaction") return call();
+      if (++transactions > 1) return Promise.reject(new Error("died"));
+      return older.put({ id: 1, tag: "Birds" }).then(call);
+    });
+    await expect(open(dying, { schema, indexes })).rejects.toThrow("died");
+    await open(db, plain);
+    await expect(open(db, { schema, indexes })).rejects.toThrow("add a migration");
+    const migrations = [allow("lower-case", (record) => record)];
+    const newer = await open(db, { schema, indexes, migrations });
+    expect(await newer.by.tag.count({ prefix: ["birds"] })).toBe(1);
+  });
 });
 
 describe("a further converted field of an index", () => {

@@ -12,7 +12,7 @@ import { isMigrating, newestVersionOf } from "../format/migration-states.js";
 import { CollectionError } from "../model/errors.js";
 import { versionOf } from "../records/codec/migrating-codec.js";
 import type { Context } from "../records/context/context.js";
-import { changesEntries, putMarkers } from "../records/context/markers.js";
+import { changesEntries, derives, putMarkers } from "../records/context/markers.js";
 import { inOwnLine } from "../records/context/scopes.js";
 import { withDerivedValues } from "../records/writes/derived-values.js";
 import { recordEntries } from "../records/writes/unstored-defaults.js";
@@ -33,10 +33,12 @@ export async function registerDerived(
   if (codec.version < newestVersionOf(stored)) return;
   const updated = (index: StoredIndex): StoredIndex =>
     withConverted(context, index, found, isMigrating(stored, codec.version));
-  if (stored.indexes.every((index) => updated(index) === index)) return;
-  const checked = (definitions.last?.indexes ?? []).filter(({ stored: index }) =>
-    updated(index).converted?.some((path) => !index.converted?.includes(path)),
+  const needsCheck = (index: StoredIndex): boolean =>
+    index.unchecked === true && derives(context, index);
+  const checked = (definitions.last?.indexes ?? []).filter((one) =>
+    needsCheck(updated(one.stored)),
   );
+  if (checked.length === 0 && stored.indexes.every((index) => updated(index) === index)) return;
   await forEachUnconverted(context, checked, options, async (id, { id: indexId, name: index }) => {
     // A marked record is converted before a query reads the index.
     for (const reason of [indexId, `${codec.version}`])
@@ -44,10 +46,7 @@ export async function registerDerived(
     const message = `index "${index}" would miss records such as ${layout.describe(id)}, whose indexed values the schema converts; to store the converted values, add a migration with up: (record) => record`;
     throw new CollectionError("COLLECTION_DEFINITION_CHANGED", message, { index, key: keyOf(id) });
   });
-  await editDefinition(context, options, ({ stored: old }) => {
-    const indexes = old.indexes.map(updated);
-    return indexes.every((index, at) => index === old.indexes[at]) ? old : { ...old, indexes };
-  });
+  await editIndexes(context, options, updated);
   // Other writers did not mark what they stored during the check.
   await forEachUnconverted(context, checked, options, (id, index) =>
     store.transaction(
@@ -55,6 +54,22 @@ export async function registerDerived(
       inOwnLine(layout, { ...options, independent: true }),
     ),
   );
+  if (checked.length === 0) return;
+  await editIndexes(context, options, (index) => {
+    const { unchecked: _, ...rest } = index;
+    return needsCheck(index) && checked.some((one) => one.stored.id === index.id) ? rest : index;
+  });
+}
+
+async function editIndexes(
+  context: Context,
+  options: CallOptions,
+  edit: (index: StoredIndex) => StoredIndex,
+): Promise<void> {
+  await editDefinition(context, options, ({ stored: old }) => {
+    const indexes = old.indexes.map(edit);
+    return indexes.every((index, at) => index === old.indexes[at]) ? old : { ...old, indexes };
+  });
 }
 
 /**
@@ -74,7 +89,9 @@ function withConverted(
   const old = index.converted ?? [];
   const kept = old.filter((path) => !replaces || own.includes(path));
   const converted = [...new Set([...kept, ...own])];
-  return converted.join() === old.join() ? index : { ...index, derived: true, converted };
+  if (converted.join() === old.join()) return index;
+  const hasNewPath = own.some((path) => !old.includes(path));
+  return { ...index, derived: true, converted, ...(hasNewPath && { unchecked: true }) };
 }
 
 async function forEachUnconverted(
