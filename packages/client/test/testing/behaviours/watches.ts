@@ -309,7 +309,7 @@ export const WATCHES: readonly Behaviour[] = [
         await using watch = origin.watch({ prefix });
         await begun(watch);
         const from = JSON.parse(JSON.stringify(watch.position)) as typeof watch.position;
-        // One at a time, since the fetch client limits its open watches.
+        // One at a time, since the Worker's client in these tests may open only two watches.
         const resumed: string[] = [];
         for (const view of views) {
           await using events = view.watch({ prefix, from });
