@@ -62,7 +62,7 @@ async function checkOrder(client: SimClient): Promise<void> {
       sdk.putMany(entriesOf(keys, "run")),
       sdk.put(second, "later", alone),
     ]);
-    return sdk.getMany([first, second]);
+    return sdk.getMany([first, second], { consistent: false });
   });
   if (values.join() !== "run,later")
     client.fail("puts in order", `${first} and ${second} are ${values.join(" and ")}`);

@@ -96,7 +96,7 @@ async function write(site: Site, kind: Kind, call: number) {
     ending = await endingOf(site.restore(sdk, kind.options));
   });
   if (put === undefined) return undefined;
-  const values = await site.run((sdk) => sdk.keyspace(name).getMany(KEYS));
+  const values = await site.run((sdk) => sdk.keyspace(name).getMany(KEYS, { consistent: false }));
   const others: readonly unknown[] = ending === "ok" ? RESTORED : EMPTY;
   const what = `a restore that ended with ${ending}, beside a put before call ${call}`;
   site.expect(values, put === "ok" ? others.with(1, "new") : others, what);
@@ -235,7 +235,7 @@ async function stateOf(sdk: TitanClient, name: string): Promise<string> {
   let values: readonly unknown[] = EMPTY;
   try {
     const read = async (): Promise<void> => {
-      values = await sdk.keyspace(name).getMany(KEYS);
+      values = await sdk.keyspace(name).getMany(KEYS, { consistent: false });
     };
     if ((await endingOf(read())) === "refused") {
       const put = await endingOf(sdk.keyspace(name).put("b", "new"));

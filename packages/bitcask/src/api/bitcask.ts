@@ -13,7 +13,6 @@ import {
   PUT_OPTIONS,
   toArray,
   toExpiry,
-  toOnDamage,
   toReadLimits,
   toSyncMode,
   WRITE_OPTIONS,
@@ -23,8 +22,8 @@ import type { MergeResult } from "../engine/merge/merge-runner.js";
 import { MEMORY } from "../engine/open/directory.js";
 import { type Memory, openInMemory } from "../engine/open/open-in-memory.js";
 import { openStore } from "../engine/open/open-store.js";
+import { readMany } from "../engine/read/read-many.js";
 import type { RecordReader } from "../engine/read/record-reader.js";
-import { FrozenView } from "../engine/read/scan.js";
 import { Snapshot } from "../engine/read/snapshot.js";
 import type { Store } from "../engine/store.js";
 import { checkKey, checkValue } from "../model/bytes.js";
@@ -76,8 +75,7 @@ export const PREFETCH: unique symbol = Symbol.for("@titan/bitcask.prefetch");
  * the same code until the store is reopened.
  *
  * A write copies its keys and values. The key of a read and the bounds of a range must not change
- * until the promise has settled. Buffers handed out are the caller's. A small value's `buffer` is
- * shared with other values and cannot be transferred: copy it (`slice()`) first.
+ * until the promise has settled. A returned key or value has a buffer of its own.
  */
 export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | string> {
   /** Gives `queueOf` and `changesOf` access to private fields without adding a public member. */
@@ -215,15 +213,16 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
    *   `BITCASK_INVALID_STRING`, `BITCASK_CLOSED`
    */
   getSync(key: Uint8Array | string): Uint8Array | undefined {
-    return this.#readerFor(key).getSync(key);
+    const reader = this.#readerFor(key);
+    return reader.handOut(reader.getSync(key));
   }
 
   /** As {@link Bitcask.getSync}, without blocking for large values. */
   get(key: Uint8Array | string, options?: CallOptions): Promise<Uint8Array | undefined> {
     try {
       const reader = this.#readerFor(key);
-      if (options === undefined) return Promise.resolve(reader.getSoon(key));
-      return this.#limit(toReadLimits(options, "get()"), () => reader.getSoon(key));
+      if (options === undefined) return Promise.resolve(reader.handOut(reader.getSoon(key)));
+      return this.#limit(toReadLimits(options, "get()"), () => reader.handOut(reader.getSoon(key)));
     } catch (error) {
       return rejection(error);
     }
@@ -231,13 +230,18 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
 
   /** As {@link Bitcask.getSync}, with the time of expiry. */
   getEntrySync(key: Uint8Array | string): Entry | undefined {
-    return this.#readerFor(key).getEntrySync(key);
+    const reader = this.#readerFor(key);
+    const entry = reader.getEntrySync(key);
+    return entry && { ...entry, value: reader.handOut(entry.value) };
   }
 
   /** As {@link Bitcask.get}, with the time of expiry. */
   async getEntry(key: Uint8Array | string, options?: CallOptions): Promise<Entry | undefined> {
     const reader = this.#readerFor(key);
-    return this.#limit(toReadLimits(options, "getEntry()"), () => reader.getEntry(key));
+    const entry = await this.#limit(toReadLimits(options, "getEntry()"), () =>
+      reader.getEntry(key),
+    );
+    return entry && { ...entry, value: reader.handOut(entry.value) };
   }
 
   /**
@@ -245,27 +249,12 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
    * for one read of the disk per small value. With `onDamage`, a damaged value does not fail the
    * others.
    */
-  getMany(
+  async getMany(
     keys: readonly (Uint8Array | string)[],
     options: ReadOptions = {},
   ): Promise<(Uint8Array | undefined)[]> {
-    try {
-      const { reader, options: limits } = this.#readable();
-      const list = toArray(keys, "getMany()", "keys");
-      for (const key of list) checkKey(key, limits.maxKeyBytes);
-      const onDamage = toOnDamage(options);
-      if (options?.consistent !== true)
-        return this.#limit(options, () => reader.getMany(list, onDamage));
-      const view = new FrozenView(this.#store);
-      try {
-        return this.#limit(options, () => reader.at(view).getMany(list, onDamage));
-      } finally {
-        // All lookups are done, and reads in progress pin their files.
-        view.release();
-      }
-    } catch (error) {
-      return rejection(error);
-    }
+    const store = this.#readable();
+    return (await readMany(store, keys, options)).map((value) => store.reader.handOut(value));
   }
 
   /**

@@ -1,5 +1,5 @@
 /** Level's iterators over entries, keys and values. Each reads a snapshot of the store. */
-import { isThenable } from "@titan/kv-common";
+import { isThenable, ownCopy } from "@titan/kv-common";
 import {
   AbstractIterator,
   AbstractKeyIterator,
@@ -187,7 +187,7 @@ function keyOf({ key }: Row, { keyEncoding }: IteratorRequest): string | Uint8Ar
 }
 
 function valueOf({ value }: Row, { valueEncoding }: IteratorRequest): string | Uint8Array {
-  return inFormat(value, valueEncoding);
+  return inFormat(valueEncoding === "utf8" ? value : ownCopy(value), valueEncoding);
 }
 
 export const EntryIterator = overScan(AbstractIterator, (row, request) => [

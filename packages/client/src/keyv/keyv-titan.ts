@@ -105,14 +105,14 @@ export class KeyvTitan extends EventEmitter {
     }
   }
 
-  /** Reads each key separately, so the values do not form a consistent snapshot. */
+  /** Reads each key separately, since no write of Keyv is atomic across keys. */
   async getMany(keys: readonly string[]): Promise<(string | undefined)[]> {
     keys = mapList(keys, "keys", (key) => key);
     const stored = keys.map((key) => this.namespaces.storedKey(key));
     // Read the legacy entries first. A concurrent write adds the prefixed entry before it removes the
     // legacy one, so reading in this order finds at least one of them.
     const legacy = await this.readLegacy(keys);
-    const values = await this.client.getMany(stored);
+    const values = await this.client.getMany(stored, { consistent: false });
     return keys.map((key, at) => values[at] ?? legacy.get(key));
   }
 

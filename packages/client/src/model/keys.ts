@@ -8,6 +8,7 @@ import {
   copyOf,
   keyAfter,
   MAX_KEY_BYTES,
+  ownCopy,
   prefixEnd,
   toLatin1,
 } from "@titan/kv-common";
@@ -43,7 +44,7 @@ export function retainKey(key: Key): Key {
 
 /** @throws ClientError `CLIENT_DECODE_FAILED` if text is wanted and the key is not UTF-8 */
 export function keyFromBytes(bytes: Uint8Array, option: KeysOption): Key {
-  if (option === "bytes") return bytes;
+  if (option === "bytes") return ownCopy(bytes);
   try {
     return decoder.decode(bytes);
   } catch (cause) {

@@ -7,8 +7,8 @@ import type { RpcFailure } from "../model/ports.js";
 import { disconnected, failureOf, Refusal } from "./refusal.js";
 
 /**
- * A call's name in the contract. `cas` and `lock` are `compareAndSet`, and `getMany` is `get` unless
- * it is `consistent`. A `transaction` reads by `get` and `scan`, and ends with `commit`.
+ * A call's name in the contract. `cas` and `lock` are `compareAndSet`, and `getMany` is `get` where
+ * it reads each key separately. A `transaction` reads by `get` and `scan`, and ends with `commit`.
  */
 export type TestMethod = keyof UnaryCalls | "scan" | "watch";
 

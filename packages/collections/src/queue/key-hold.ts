@@ -28,10 +28,11 @@ export async function readHolds(
 ): Promise<Map<string, KeyHold>> {
   const { store, keys } = context;
   const holds = new Map<string, KeyHold>();
-  const labels = await readLabels(keys, jobKeys, (wanted) => store.getMany(wanted, { signal }));
+  const separately = { signal, consistent: false };
+  const labels = await readLabels(keys, jobKeys, (wanted) => store.getMany(wanted, separately));
   if (labels.size === 0) return holds;
   const wanted = [...labels.values()].flatMap((key) => pointerKeys(context, key));
-  const pointers = await store.getMany(wanted, { signal });
+  const pointers = await store.getMany(wanted, separately);
   for (const [at, [jobKey, key]] of [...labels].entries()) {
     holds.set(jobKey, new KeyHold(context, key, [pointers[2 * at], pointers[2 * at + 1]]));
   }
@@ -61,7 +62,9 @@ export class KeyHold {
     for (let tries = 0; tries < MAX_TRIES; tries++) {
       const result = await this.#try(move, isRenewal);
       if (result !== "refused") return result === "moved";
-      const [unstarted, started] = await store.getMany(pointerKeys(this.#context, this.#key));
+      const [unstarted, started] = await store.getMany(pointerKeys(this.#context, this.#key), {
+        consistent: false,
+      });
       const isSame = String(started) === String(this.#pointers[1]);
       this.#pointers = [unstarted, started];
       if (isSame) break;

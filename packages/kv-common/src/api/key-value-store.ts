@@ -28,8 +28,8 @@ export interface KeyValueStore<V, K extends Key = string, W = NoInfer<V>> extend
   getEntry(key: Key, options?: CallOptions): Promise<StoredEntry<V, K> | undefined>;
 
   /**
-   * The values of `keys` in their order. Missing keys give `undefined`.
-   * @example const [a, b] = await db.getMany(["a", "b"], { consistent: true });
+   * The values of `keys` in their order, as of one instant. Missing keys give `undefined`.
+   * @example const [a, b] = await db.getMany(["a", "b"]);
    */
   getMany(
     keys: readonly Key[],

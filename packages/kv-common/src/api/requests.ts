@@ -38,8 +38,9 @@ export interface DecodeOptions<Failure = Error> {
 
 export interface ConsistentOption {
   /**
-   * Reads all keys as of one instant, so the result never shows half a transaction. In a cluster,
-   * the limits of a batch apply. @default false
+   * With `false`, a cluster reads each key separately, so the result can show half a transaction.
+   * With `true`, it refuses a stale read and a quorum keyspace, which have no single instant.
+   * @default one instant, except in those two cases
    */
   readonly consistent?: boolean | undefined;
 }

@@ -1,5 +1,6 @@
 /** Keeps one undecodable entry from blocking the other entries of a read or a `take`. */
 import { escapeControls, guardListener, reasonOf } from "@titan/platform";
+import { ownCopy } from "./values.js";
 
 /** An entry as it is stored. `value` is empty in a read of keys only. */
 export interface RawEntry {
@@ -28,7 +29,7 @@ export function skippingErrors<Raw extends RawEntry, Row>(
     try {
       return decode(entry);
     } catch (error) {
-      report(error as never, entry);
+      report(error as never, { ...entry, key: ownCopy(entry.key), value: ownCopy(entry.value) });
       return SKIPPED;
     }
   };

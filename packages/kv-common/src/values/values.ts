@@ -59,6 +59,15 @@ export const stringValues: ValueCodec<string> = builtIn("string", {
   decode: (bytes: Uint8Array): string => decoder.decode(bytes),
 });
 
+/**
+ * Copies bytes into a buffer that holds nothing else. Programs get only such copies, because what is
+ * read from a file or a connection lies beside other callers' data. A `Buffer` stays a `Buffer`.
+ */
+export function ownCopy(bytes: Uint8Array): Uint8Array {
+  const copy = new Uint8Array(bytes);
+  return Buffer.isBuffer(bytes) ? Buffer.from(copy.buffer) : copy;
+}
+
 /** Bytes as they are. A `Buffer` is a `Uint8Array`. Decoded values are plain `Uint8Array`s. */
 export const bytesValues: ValueCodec<Uint8Array> = builtIn("bytes", {
   encode: (value: Uint8Array): Uint8Array => {
@@ -67,7 +76,7 @@ export const bytesValues: ValueCodec<Uint8Array> = builtIn("bytes", {
     }
     return value;
   },
-  decode: (bytes: Uint8Array): Uint8Array => bytes,
+  decode: (bytes: Uint8Array): Uint8Array => ownCopy(bytes),
 });
 
 const anyJson = builtIn("json", { encode: encodeJson, decode: decodeJson });
@@ -273,10 +282,7 @@ function isolated(codec: AnyValueCodec): ResolvedCodec<unknown> {
       const bytes = codec.encode(value as never);
       return isBytes(bytes) ? Buffer.from(bytes) : bytes;
     },
-    decode(bytes) {
-      const copy = new Uint8Array(bytes);
-      return codec.decode(Buffer.isBuffer(bytes) ? Buffer.from(copy.buffer) : copy);
-    },
+    decode: (bytes) => codec.decode(ownCopy(bytes)),
   };
 }
 

@@ -28,7 +28,9 @@ const lastChecks = new WeakMap<FileSystem, Promise<boolean>>();
 export async function openShardStore(path: string, options: StoreOptions): Promise<ShardStore> {
   // A replica must apply its log at once, and runs long enough to merge in the background.
   // It must also open if damage keeps it from being encrypted, so `reencrypt` starts that merge.
-  const opening = { ...options, mergesBeforeWrites: false, encryptsOnOpening: false };
+  const upkeep = { mergesBeforeWrites: false, encryptsOnOpening: false };
+  // Values are copied when they are encoded for a response.
+  const opening = { ...options, ...upkeep, pooledBuffers: true };
   const db = await Bitcask.open(path, opening).catch(async (error: unknown) => {
     // The error names a file if the lock record is damaged. This node holds the data directory's
     // lock, so the record can only be its own, and is safe to remove.

@@ -20,9 +20,9 @@ let largeSlabCount = 0;
  * A bump allocator for the records and values that reads return. It carves them out of shared buffers,
  * called *slabs*, which is much cheaper than allocating a buffer for each.
  *
- * A value that the program retains keeps its whole slab alive: 16 KiB, or 64 KiB for a value over 2
- * KiB. The values in a slab belong to different callers, so a slab must not be transferred to another
- * thread.
+ * The values in a slab belong to different callers, so a program gets copies unless it asks for
+ * `pooledBuffers`. A value that it then retains keeps its whole slab alive: 16 KiB, or 64 KiB for a
+ * value over 2 KiB.
  */
 export class ReadSlab {
   #small = new Slab(SLAB_BYTES);

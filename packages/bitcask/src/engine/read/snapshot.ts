@@ -3,10 +3,11 @@ import { checkKey } from "../../model/bytes.js";
 import type { KeyedEntry } from "../../model/entries.js";
 import { rejection } from "../../model/errors.js";
 import type { ReadOptions, ScanOptions } from "../../model/options.js";
-import { toArray, toOnDamage, toReadLimits } from "../call-arguments.js";
+import { toReadLimits } from "../call-arguments.js";
 import { limitWait } from "../call-deadline.js";
 import type { Store } from "../store.js";
 import type { KeyProbeRequest } from "./key-probes.js";
+import { type ManyValues, readMany } from "./read-many.js";
 import type { RecordReader } from "./record-reader.js";
 import { type CountedKeys, FrozenView, Scans } from "./scan.js";
 
@@ -19,6 +20,7 @@ export let markAsScan: (snapshot: Snapshot) => Snapshot;
 /** The internals of a store or snapshot that typed reads use. Reads throw once it is closed. */
 export interface ReadAccess {
   readerFor(key: Uint8Array | string): RecordReader;
+  readMany(keys: readonly (Uint8Array | string)[], options: ReadOptions): ManyValues;
   scans(): Scans;
   readonly checkCaller: () => void;
 }
@@ -39,6 +41,7 @@ export class Snapshot {
   static {
     accessToSnapshot = (snapshot) => ({
       readerFor: (key) => snapshot.#readerFor(key),
+      readMany: (keys, options) => snapshot.#readMany(keys, options),
       scans: () => snapshot.#scans,
       checkCaller: () => snapshot.#store.checkCaller(),
     });
@@ -71,34 +74,29 @@ export class Snapshot {
 
   /** As {@link Bitcask.getSync}. */
   getSync(key: Uint8Array | string): Uint8Array | undefined {
-    return this.#readerFor(key).getSync(key);
+    const reader = this.#readerFor(key);
+    return reader.handOut(reader.getSync(key));
   }
 
   /** As {@link Bitcask.get}. */
   get(key: Uint8Array | string, options?: CallOptions): Promise<Uint8Array | undefined> {
     try {
       const reader = this.#readerFor(key);
-      if (options === undefined) return Promise.resolve(reader.getSoon(key));
-      return limitWait(this.#store, toReadLimits(options, "get()"), () => reader.getSoon(key));
+      if (options === undefined) return Promise.resolve(reader.handOut(reader.getSoon(key)));
+      return limitWait(this.#store, toReadLimits(options, "get()"), () =>
+        reader.handOut(reader.getSoon(key)),
+      );
     } catch (error) {
       return rejection(error);
     }
   }
 
   /** As {@link Bitcask.getMany}. */
-  getMany(
+  async getMany(
     keys: readonly (Uint8Array | string)[],
     options: ReadOptions = {},
   ): Promise<(Uint8Array | undefined)[]> {
-    try {
-      this.#checkRead();
-      const list = toArray(keys, "getMany()", "keys");
-      for (const key of list) checkKey(key, this.#store.options.maxKeyBytes);
-      const onDamage = toOnDamage(options);
-      return limitWait(this.#store, options, () => this.#reader.getMany(list, onDamage));
-    } catch (error) {
-      return rejection(error);
-    }
+    return (await this.#readMany(keys, options)).map((value) => this.#reader.handOut(value));
   }
 
   /** As {@link Bitcask.has}. */
@@ -159,6 +157,11 @@ export class Snapshot {
   #checkRead(): void {
     this.#store.checkCaller();
     this.#store.assertReadable();
+  }
+
+  #readMany(keys: readonly (Uint8Array | string)[], options: ReadOptions): ManyValues {
+    this.#checkRead();
+    return readMany(this.#store, keys, options, this.#reader);
   }
 
   #readerFor(key: Uint8Array | string): RecordReader {

@@ -107,8 +107,8 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   getEntry(key: Key, options?: GetOptions): Promise<Entry<V, K> | undefined>;
 
   /**
-   * Reads each key separately, or with `consistent` at one instant. Missing keys give `undefined`.
-   * @example const [a, b] = await client.getMany(["a", "b"], { consistent: true });
+   * Reads the keys at one instant. Missing keys give `undefined`.
+   * @example const [a, b] = await client.getMany(["a", "b"]);
    */
   getMany(
     keys: readonly Key[],

@@ -20,7 +20,7 @@ import {
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { GetResponse, KeyValue, PutRequest } from "@titan/proto";
 import { LATE_ANSWER_MS } from "../../call/cleanup.js";
-import { forMany, putAll } from "../../call/many.js";
+import { putAll } from "../../call/many.js";
 import { READ, REPEATABLE_WRITE } from "../../call/retry-policies.js";
 import type { CallScope } from "../../model/call-scope.js";
 import { parseEndpoint } from "../../model/endpoint-address.js";
@@ -50,6 +50,7 @@ import {
 } from "../locks/lock.js";
 import { ClientSnapshot } from "../operations/client-snapshot.js";
 import { cas, txn } from "../operations/conditional-writes.js";
+import { getMany } from "../operations/get-many.js";
 import {
   type CountOptions,
   count,
@@ -66,7 +67,6 @@ import { type TakeOptions, take } from "../operations/take.js";
 import { increment, update } from "../operations/value-changes.js";
 import type { QuorumKeyspaceOptions } from "../quorum/api.js";
 import { QuorumClient } from "../quorum/quorum-client.js";
-import { readConsistently } from "../transaction/consistent-read.js";
 import {
   type Coding,
   checkKeyspaceName,
@@ -192,16 +192,11 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     options ??= {};
     this.checkCall(options, GET_MANY_OPTIONS, "getMany()");
     const valueOf = this.codec.resultDecoder(options);
-    const consistent = options.consistent ?? false;
-    if (typeof consistent !== "boolean") throw new TypeError("consistent must be true or false");
     const all = mapList(keys, "keys", keyToBytes);
-    if (consistent) {
-      const results = await readConsistently(this.shared, all, options);
-      return all.map((key, at) => valueOf(key, results[at] as GetResponse));
-    }
-    const get = async (key: Uint8Array, one: api.GetOptions) =>
-      valueOf(key, (await this.read(key, one)).answer);
-    return forMany(this.shared.caller, all, get, options);
+    const getOne = async (key: Uint8Array, one: api.GetOptions) =>
+      (await this.read(key, one)).answer;
+    const results = await getMany(this.shared, all, options, getOne);
+    return all.map((key, at) => valueOf(key, results[at] as GetResponse));
   }
 
   async putMany(

@@ -1,22 +1,16 @@
-/** Implements `getMany` with `consistent: true`, which reads all keys atomically in one request. */
+/** Reads keys atomically in one request, for `getMany` and for transactions. */
 import type { GetResponse } from "@titan/proto";
 import type { Caller } from "../../call/caller.js";
 import { notApplied } from "../../model/errors.js";
-import type { GetOptions } from "../../model/requests.js";
+import type { CallOptions } from "../../model/requests.js";
 import { explainUnsupported } from "../../model/transaction-refusals.js";
 
 /** @returns one result for each key, all as of one instant */
 export async function readConsistently(
   { caller, keyspace }: { readonly caller: Caller; readonly keyspace: string },
   keys: readonly Uint8Array[],
-  options: GetOptions,
+  options: CallOptions,
 ): Promise<GetResponse[]> {
-  const { consistency = "linearizable", maxStalenessMs, r } = options;
-  if (consistency !== "linearizable" || (maxStalenessMs ?? r) !== undefined) {
-    throw new TypeError(
-      "a consistent read is linearizable: omit consistency, maxStalenessMs and r",
-    );
-  }
   if (keys.length === 0) {
     caller.checkCallable(options);
     return [];
