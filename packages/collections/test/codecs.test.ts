@@ -232,12 +232,14 @@ test("a codec that encodes a value differently each time is refused with that ex
   await expect(view.put("k", { id: 1, a: 1 })).rejects.toThrow("differently each time");
 });
 
-test("a put decodes an ambiguous string as codec input, and an update refuses it", async () => {
+test("every write refuses a string that could be the input or the output of its codec", async () => {
   const { things, view } = await open(withId({ a: textCodec(decodeURI, encodeURI) }));
   const record = { id: 1, a: "a%20b" };
-  expect(await things.put(record)).toEqual({ id: 1, a: "a b" });
-  await view.put("k", record);
   const refusal = "cannot be told apart";
+  await expect(things.put(record)).rejects.toThrow(refusal);
+  await expect(view.put("k", record)).rejects.toThrow(refusal);
+  expect(await things.put({ id: 1, a: "a b" })).toEqual({ id: 1, a: "a b" });
+  await view.put("k", { id: 1, a: "a b" });
   await expect(things.update(1, () => record)).rejects.toThrow(refusal);
   await expect(things.patch(1, { a: record.a })).rejects.toThrow(refusal);
   await expect(view.update("k", () => record)).rejects.toThrow(refusal);

@@ -21,7 +21,6 @@ export function declareCluster(add: Sampler<Cluster>): void {
   declareStores(stores);
   declareMemory(add);
   declareIndexes(stores);
-  declareQuotas(add.part(({ quotas }) => quotas.list()));
 }
 
 function declareMembers(add: Sampler<Cluster>): void {
@@ -217,8 +216,15 @@ function declareShards(add: Sampler<ShardStatus[]>): void {
 
 type QuotaUse = ReturnType<Cluster["quotas"]["list"]>[number];
 
+/** @param hidesNames whether to label each keyspace with its number, such as `#3` */
+export function quotasOf({ quotas, map }: Cluster, hidesNames: boolean): QuotaUse[] {
+  if (!hidesNames) return quotas.list();
+  const numbers = new Map(map.current.keyspaces.map(({ name, number }) => [name, number]));
+  return quotas.list().map((use) => ({ ...use, keyspace: `#${numbers.get(use.keyspace) ?? ""}` }));
+}
+
 /** Only keyspaces with a quota are counted. A limit of 0 means none, and has no series. */
-function declareQuotas(add: Sampler<QuotaUse[]>): void {
+export function declareQuotas(add: Sampler<QuotaUse[]>): void {
   const each = (name: string, help: string, read: (quota: QuotaUse) => number | undefined) =>
     add.by("keyspace", name, help, (all) => all.map((quota) => [quota.keyspace, read(quota)]));
   each("titan_keyspace_used_bytes", "Size of a keyspace with a quota.", (one) => one.usedBytes);

@@ -13,7 +13,9 @@ const OTHER = { keyspace: "(other)", collection: "(other)" };
 const HASH_TAG = /^\{.*\}/;
 
 /** @returns a function that replaces the series */
-export function contentionMetrics(registry: Registry): (spots: readonly HotSpot[]) => void {
+export function contentionMetrics(
+  registry: Registry,
+): (spots: readonly HotSpot[], hidesNames: boolean) => void {
   const gauge = new Gauge({
     name: "titan_contended_calls",
     help: "Conflicts and waits of about the last minute, in the 16 most contended places.",
@@ -21,13 +23,16 @@ export function contentionMetrics(registry: Registry): (spots: readonly HotSpot[
     registers: [registry],
   });
   const labelled = new Set<string>();
-  return (spots) => {
+  return (spots, hidesNames) => {
     gauge.reset();
     for (const { shard, keyspace, collection: name, conflicts, waits } of spots) {
       const collection = name.replace(HASH_TAG, "{*}");
       const id = `${keyspace} ${collection}`;
       if (labelled.size < MAX_COLLECTIONS) labelled.add(id);
-      const labels = { shard, ...(labelled.has(id) ? { keyspace, collection } : OTHER) };
+      const labels = {
+        shard,
+        ...(labelled.has(id) && !hidesNames ? { keyspace, collection } : OTHER),
+      };
       gauge.inc({ ...labels, kind: "conflict" }, conflicts);
       gauge.inc({ ...labels, kind: "wait" }, waits);
     }

@@ -34,7 +34,7 @@ interface MonitoringDeps {
  * @throws NodeError `NODE_ADDRESS`
  */
 export async function openMonitoring(
-  { httpAddr, consoleAddr, slowCallThreshold, tracing, minFreeBytes }: Settings,
+  { httpAddr, consoleAddr, slowCallThreshold, tracing, minFreeBytes, metricsNames }: Settings,
   deps: MonitoringDeps,
 ): Promise<Monitoring | undefined> {
   const { clock, logger } = deps;
@@ -51,7 +51,7 @@ export async function openMonitoring(
   let port: HttpPort | undefined;
   if (hasHttp && metrics !== undefined) {
     const pages = new Map<string, () => Page | Promise<Page>>([
-      ["/metrics", () => metrics.page({ ...parts, calls })],
+      ["/metrics", () => metrics.page({ ...parts, calls, metricsNames })],
       ...probePages(() => parts),
     ]);
     const { openHttpPort } = await import("./http-port.js");

@@ -4,7 +4,7 @@ import { Registry } from "@prometheus-io/client";
 import type { Clock } from "@titan/platform";
 import type { CallMonitor } from "../calls/rpc/call-monitor.js";
 import { VERSION } from "../model/version.js";
-import { declareCluster } from "./cluster-metrics.js";
+import { declareCluster, declareQuotas, quotasOf } from "./cluster-metrics.js";
 import { contentionMetrics } from "./contention-metrics.js";
 import { cutMetrics } from "./cut-metrics.js";
 import { callMetrics, probeEventLoop, raftMetrics } from "./event-metrics.js";
@@ -16,7 +16,12 @@ import { declareSnapshots } from "./snapshot-metrics.js";
 import { standbyMetrics } from "./standby-metrics.js";
 import { declareTransactions } from "./transaction-metrics.js";
 
-type Watched = WatchedParts & { readonly calls: CallMonitor };
+type Watched = WatchedParts & { readonly calls: CallMonitor; readonly metricsNames?: boolean };
+
+/** The page takes no token, so it shows no name that access control keeps from such a caller. */
+function hidesNames({ cluster, metricsNames }: Watched): boolean {
+  return metricsNames !== true && cluster?.map.current.access?.mode === "on";
+}
 
 /**
  * A page is cached for this multiple of its rendering time, so scrapes use at most 10 % of the
@@ -37,6 +42,7 @@ export function createNodeMetrics(clock: Clock, reserveBytes: number) {
   const stopProbe = probeEventLoop(registry, clock);
   const cluster = node.part((parts) => parts.cluster);
   declareCluster(cluster);
+  declareQuotas(node.part((parts) => parts.cluster && quotasOf(parts.cluster, hidesNames(parts))));
   declareQuorum(cluster);
   declareTransactions(cluster);
   declareSnapshots(node.part(({ leases }) => leases));
@@ -48,7 +54,8 @@ export function createNodeMetrics(clock: Clock, reserveBytes: number) {
   const render = async (watched: Watched): Promise<string> => {
     const reading = sampleStandby(watched);
     if (reading !== undefined) await reading;
-    if (watched.hotSpots !== undefined) sampleContention(await watched.hotSpots());
+    if (watched.hotSpots !== undefined)
+      sampleContention(await watched.hotSpots(), hidesNames(watched));
     const startMs = clock.monotonicMs();
     node.sample(watched);
     const text = await registry.metrics();

@@ -1,3 +1,6 @@
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { SpanStatusCode, trace } from "@opentelemetry/api";
 import {
   AlwaysOffSampler,
@@ -7,7 +10,7 @@ import {
 } from "@opentelemetry/sdk-trace";
 import { TitanClient } from "@titan/client";
 import { openTelemetry } from "@titan/client/opentelemetry";
-import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { needPromtool, promtool } from "./support/deployed.js";
 import { recordedLog } from "./support/recorded-log.js";
@@ -133,6 +136,25 @@ test("metrics report a quota's limit and its current usage", async () => {
   expect((await scrape()).match(/^titan_keyspace_quota.*/gm)).toEqual([
     'titan_keyspace_quota_keys{keyspace="app"} 5',
   ]);
+});
+
+test.each([
+  [false, "#"],
+  [true, "tenant"],
+])("with access control and metricsNames %s, a keyspace is %s…", async (metricsNames, label) => {
+  const directory = await mkdtemp(join(tmpdir(), "titan-metrics-"));
+  onTestFinished(() => rm(directory, { recursive: true }));
+  const [token, rootTokenFile] = ["t".repeat(64), join(directory, "root")];
+  await writeFile(rootTokenFile, token);
+  const settings = { nodes: 1, httpAddr: "127.0.0.1:0", rootTokenFile, metricsNames };
+  const secured = await TestCluster.start(settings);
+  onTestFinished(() => secured.shutdown());
+  await using client = new TitanClient({ endpoints: [secured.endpoint("n1")], token });
+  await client.admin.createKeyspace("tenant");
+  await client.quotas.set("tenant", { maxKeys: 5 });
+  const page = async () => (await fetch(`http://${secured.node("n1").httpAddress}/metrics`)).text();
+  await expect.poll(page, LONG_TIMEOUT).toContain(`titan_keyspace_quota_keys{keyspace="${label}`);
+  expect((await page()).includes("tenant")).toBe(metricsNames);
 });
 
 test("metrics scrapes and health probes are answered while the node rejects client calls", async () => {

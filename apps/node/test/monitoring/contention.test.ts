@@ -41,7 +41,10 @@ test("metric labels have no hash tags, and stay bounded over many scrapes", asyn
   const labels = new Set<string | undefined>();
   for (let n = 0; n < 100; n += 1) {
     const collection = `{alice}c${n}`;
-    sample([{ shard: 0, keyspace: "app", collection, conflicts: 1, waits: 0, key: bytes("") }]);
+    sample(
+      [{ shard: 0, keyspace: "app", collection, conflicts: 1, waits: 0, key: bytes("") }],
+      false,
+    );
     labels.add(/collection="(.*?)"/.exec(await registry.metrics())?.[1]);
   }
   expect([...labels].slice(63)).toEqual(["{*}c63", "(other)"]);

@@ -29,10 +29,11 @@ export class JobCodec {
 
   /** @throws TypeError if the job does not fit the schema, or would not read back */
   encode(job: unknown): Uint8Array {
+    this.#encoder?.checkCodecs(job);
     const text =
       this.#encoder === undefined
         ? JSON.stringify(toJsonData(job, ["job"], refuseConversion))
-        : this.#encoder.encode(this.#encoder.parse(job), job).json.text;
+        : this.#encoder.encode(this.#encoder.parse(job)).json.text;
     return encoder.encode(text);
   }
 

@@ -87,7 +87,7 @@ export function applyChange<V, W>(
       return { next: undefined, result: decode(old) };
     }
     const encoded = coding.encode(value as W);
-    if (old !== undefined) coding.codec.checkUpdate?.(value, encoded);
+    if (old !== undefined) coding.codec.checkUpdate?.(value);
     const bytes = completeUpdate(coding.codec, old, encoded, shown, value);
     const next = coding.accept?.(bytes) ?? bytes;
     return { next, result: decode(next) };

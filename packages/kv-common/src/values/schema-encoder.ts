@@ -10,12 +10,12 @@
  * returns in place of an invalid value, as zod's `catch` does.
  */
 
-import { featuresOf, unwrapped } from "./libraries/structure.js";
-import { mapFields, outputOf } from "./schema-fields.js";
+import { featuresOf } from "./libraries/structure.js";
+import { mapFields } from "./schema-fields.js";
 import { SchemaInputs } from "./schema-inputs.js";
 import { conform, type StandardSchema } from "./standard-schema.js";
-import { hasSymbol, isPlainData, isSameJson } from "./value-parts.js";
-import { checkUnambiguous, readsBack, storedForm } from "./zod-codecs.js";
+import { hasSymbol, isSameJson } from "./value-parts.js";
+import { checkUnambiguous, storedForm } from "./zod-codecs.js";
 
 /** How the caller writes JSON. The first two methods throw for a value that JSON would damage. */
 export interface JsonWriter<Json> {
@@ -72,28 +72,24 @@ export class SchemaEncoder<Json extends { readonly text: string }> {
 
   /**
    * Refuses an ambiguous field, whose value means one thing as its codec's input and another as its
-   * output. If the codec leaves its own result unchanged, a `put` takes the value as an input.
-   * @param isUpdate whether the value may come from a read, so that it would be decoded twice
+   * output. Any write may be given what a read has returned, which would then be decoded twice.
    */
-  checkCodecs(value: unknown, isUpdate: boolean): void {
+  checkCodecs(value: unknown): void {
     this.#mapCodecs(value, (field, part, name) => {
-      if (isUpdate || (isPlainData(part) && !readsBack(field, outputOf(unwrapped(field), part))))
-        checkUnambiguous(field, part, name);
+      checkUnambiguous(field, part, name);
       return part;
     });
   }
 
   /**
    * Encodes an output as its own JSON, or else with each codec's field in its stored form.
-   * @param given what `output` was parsed from, if that may have been an output itself
    * @throws TypeError unless the result reads back
    */
-  encode(output: unknown, given?: unknown): Encoded<Json> {
+  encode(output: unknown): Encoded<Json> {
     try {
       return this.encodeAsIs(output);
     } catch (error) {
       if (!featuresOf(this.#schema).hasCodec) throw error;
-      this.checkCodecs(given, false);
       return this.encodeBy(output, (value) => this.#mapCodecs(value, storedForm));
     }
   }

@@ -36,14 +36,13 @@ export function decodeWithSchema(schema: StandardSchema, bytes: Uint8Array): unk
 }
 
 interface Encoding {
-  /** @throws TypeError if the value does not fit, or would not read back */
-  encode(value: unknown): Uint8Array;
   /**
-   * Checks the result of an update, which `encode` has turned into `bytes`.
-   * @throws TypeError if a field is valid both as the input and as the output of its zod codec, so
-   *   that each update would convert it again, as with a codec from cents to dollars
+   * @throws TypeError if the value does not fit, or would not read back, as when a field is valid
+   *   both as the input and as the output of its zod codec
    */
-  checkUpdate(value: unknown, bytes: Uint8Array): void;
+  encode(value: unknown): Uint8Array;
+  /** @throws TypeError if the result of an update holds a symbol, such as `REMOVE` */
+  checkUpdate(value: unknown): void;
 }
 
 export function encodingWithSchema(schema: StandardSchema): Encoding {
@@ -75,7 +74,7 @@ export function encodingWithSchema(schema: StandardSchema): Encoding {
       attempt(() => encoder.encodeAsIs(output)) ??
       reversed(value) ??
       (parsed === undefined ? undefined : reversed(parsed)) ??
-      encoder.encode(parsed ?? output ?? encoder.parse(value), value)
+      encoder.encode(parsed ?? output ?? encoder.parse(value))
     );
   }
 
@@ -86,7 +85,7 @@ export function encodingWithSchema(schema: StandardSchema): Encoding {
       parsed = conform(schema, value);
       return encoder.encodeAsIs(parsed);
     } catch (error) {
-      if (error instanceof UnstableTransform) return encoder.encode(parsed, value);
+      if (error instanceof UnstableTransform) return encoder.encode(parsed);
       const converted = encodeConverted(value, parsed);
       // The second attempt is meant for outputs of a transform. If the schema reads the JSON
       // unchanged, the value was simply invalid, such as a `Date` given for `z.string()`.
@@ -96,11 +95,13 @@ export function encodingWithSchema(schema: StandardSchema): Encoding {
   }
 
   return {
-    encode: (value) => Buffer.from(encode(value).json.text, "utf8"),
-    checkUpdate(value, bytes) {
-      encoder.refuseSymbols(value);
-      if (featuresOf(schema).hasCodec && !isSame(reverse(schema, value), decodeJson(bytes)))
-        encoder.checkCodecs(value, true);
+    encode(value) {
+      const { text } = encode(value).json;
+      // A value that was stored as a whole output reads back as given, so it is not ambiguous.
+      if (featuresOf(schema).hasCodec && !isSame(reverse(schema, value), JSON.parse(text)))
+        encoder.checkCodecs(value);
+      return Buffer.from(text, "utf8");
     },
+    checkUpdate: (value) => encoder.refuseSymbols(value),
   };
 }

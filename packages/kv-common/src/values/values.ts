@@ -148,11 +148,8 @@ export interface ResolvedCodec<V> extends ValueCodec<V> {
   readonly decodeText?: (text: string) => V;
   /** As `encode`, but leaves the conversion to UTF-8 to the caller. The text is well-formed. */
   readonly encodeText?: (value: unknown) => string;
-  /**
-   * Checks the result of an update. It throws if `encode`, which produced `bytes`, may have
-   * misinterpreted that result.
-   */
-  readonly checkUpdate?: (value: unknown, bytes: Uint8Array) => void;
+  /** Checks the result of an update. It throws if `encode` may have misinterpreted that result. */
+  readonly checkUpdate?: (value: unknown) => void;
 }
 
 /** The codec that `option` names. @param warns whether plain JSON reports what it converts */

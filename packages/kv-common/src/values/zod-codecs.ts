@@ -42,7 +42,7 @@ export function checkUnambiguous(field: StandardSchema, value: unknown, name: st
 }
 
 /** Whether the field's schema turns the JSON of `output` into the same output again. */
-export function readsBack(field: StandardSchema, output: unknown): boolean {
+function readsBack(field: StandardSchema, output: unknown): boolean {
   const json: unknown = attempt(() => JSON.parse(JSON.stringify(output)));
   // A fallback, such as `.catch(new Date(0))`, replaces invalid JSON and may equal the output by
   // chance. So an output such as a date is tested without the field's fallback. Plain data is tested

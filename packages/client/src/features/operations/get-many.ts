@@ -12,9 +12,9 @@ import type { CallOptions, GetOptions } from "../../model/requests.js";
 import { readKeys } from "../snapshot/snapshot-reads.js";
 import { readConsistently } from "../transaction/consistent-read.js";
 import { isSizeError } from "../transaction/read-snapshot.js";
-import type { Shared } from "../view/view.js";
+import type { View } from "../view/view.js";
 
-type Source = Pick<Shared, "caller" | "keyspace" | "snapshots">;
+type Source = Pick<View, "caller" | "keyspace" | "snapshots">;
 
 /** A size limit of the client or of a proxy has no reason. */
 const SIZE_REASONS = [undefined, "BATCH_TOO_LARGE", "REQUEST_TOO_LARGE", "RESPONSE_TOO_LARGE"];
