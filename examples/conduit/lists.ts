@@ -3,8 +3,8 @@ import { allOf, anyOf, live, type Reader } from "@titan/collections";
 import { type Summary, summarize } from "./articles.ts";
 import type { Article, Data, User } from "./data.ts";
 import type { Filters, Paging } from "./input.ts";
-import { found } from "./refusal.ts";
 import { termsOf } from "./terms.ts";
+import { stillLoggedIn } from "./users.ts";
 
 export interface ArticleList {
   readonly articles: Summary[];
@@ -79,8 +79,9 @@ export function listArticles(
   );
 }
 
-async function feedOf(data: Data, tx: Reader, userId: number, page: Paging): Promise<ArticleList> {
-  const viewer = found("user", await data.users.in(tx).get(userId));
+async function feedOf(data: Data, tx: Reader, user: User, page: Paging): Promise<ArticleList> {
+  // A live feed reads this record too, so it ends as soon as the password changes.
+  const viewer = stillLoggedIn(user, await data.users.in(tx).get(user.id));
   const { author } = data.articles.in(tx).by;
   const prefix = [anyOf(viewer.followedIds)] as const;
   const selection = await Promise.all([
@@ -91,7 +92,7 @@ async function feedOf(data: Data, tx: Reader, userId: number, page: Paging): Pro
 }
 
 export function readFeed(data: Data, viewer: User, page: Paging): Promise<ArticleList> {
-  return data.db.transaction((tx) => feedOf(data, tx, viewer.id, page), { readOnly: true });
+  return data.db.transaction((tx) => feedOf(data, tx, viewer, page), { readOnly: true });
 }
 
 /** Yields the feed, and again after each write that changes it, such as a follow or a favorite. */
@@ -101,7 +102,7 @@ export function liveFeed(
   page: Paging,
   signal: AbortSignal,
 ): AsyncIterable<ArticleList> {
-  return live(data.db, (tx) => feedOf(data, tx, viewer.id, page), { signal });
+  return live(data.db, (tx) => feedOf(data, tx, viewer, page), { signal });
 }
 
 export async function popularTags({ tags }: Data): Promise<string[]> {

@@ -65,35 +65,32 @@ export function createRoutes(data: Data, tokens: Tokens, stopping: AbortSignal):
   // These precede the check of tokens, so that an expired one does not prevent a login.
   api.post("/users", async (c) => {
     const user = await register(data, (await bodyOf(c, input.NewUser)).user);
-    return c.json(account(user, await tokens.issue(user.id)), 201);
+    return c.json(account(user, await tokens.issue(user)), 201);
   });
   api.post("/users/login", async (c) => {
     const user = await logIn(data, (await bodyOf(c, input.Login)).user);
-    return c.json(account(user, await tokens.issue(user.id)));
+    return c.json(account(user, await tokens.issue(user)));
   });
   api.use(async (c, next) => {
     const token = c.req.header("authorization")?.replace(/^Token +/i, "");
-    if (token) {
-      const { userId, remainingMs } = await tokens.check(token);
-      const user = await data.users.get(userId);
-      if (user === undefined) throw new Refusal(401, { token: ["is invalid"] });
-      c.set("session", { user, token, remainingMs });
-    }
+    if (token) c.set("session", { ...(await tokens.check(token)), token });
     await next();
   });
 
-  addUserRoutes(api, data);
+  addUserRoutes(api, data, tokens);
   addListRoutes(api, data, stopping);
   addArticleRoutes(api, data);
   addCommentRoutes(api, data);
   return api;
 }
 
-function addUserRoutes(api: Hono<Env>, data: Data): void {
+function addUserRoutes(api: Hono<Env>, data: Data, tokens: Tokens): void {
   api.get("/user", (c) => c.json(account(userOf(c), sessionOf(c).token)));
   api.put("/user", async (c) => {
-    const user = await changeUser(data, userOf(c), (await bodyOf(c, input.UserChange)).user);
-    return c.json(account(user, sessionOf(c).token));
+    const { user: old, token } = sessionOf(c);
+    const { user: change } = await bodyOf(c, input.UserChange);
+    const user = await changeUser(data, old, change);
+    return c.json(account(user, change.password === undefined ? token : await tokens.issue(user)));
   });
   api.get("/profiles/:username", async (c) => {
     const user = await findUser(data, c.req.param("username"));
@@ -130,7 +127,7 @@ function addListRoutes(api: Hono<Env>, data: Data, stopping: AbortSignal): void 
           await stream.writeSSE({ data: JSON.stringify(feed) });
         }
       } catch (error) {
-        if (!signal.aborted) console.error(error);
+        if (!signal.aborted && !(error instanceof Refusal)) console.error(error);
       } finally {
         clearTimeout(expiry);
       }

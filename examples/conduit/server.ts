@@ -31,7 +31,7 @@ export async function serveConduit(
 ): Promise<ConduitServer> {
   const data = await openData(db, now);
   const stop = new AbortController();
-  const routes = createRoutes(data, await openTokens(db, now), stop.signal);
+  const routes = createRoutes(data, await openTokens(data), stop.signal);
   const listener = getRequestListener(routes.fetch);
   const server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS }, (request, response) => {
     // A server that is closing would otherwise keep this connection for another request.

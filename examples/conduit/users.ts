@@ -6,6 +6,8 @@ import { found, Refusal } from "./refusal.ts";
 
 /** The feed passes all followed authors to `anyOf`, which takes this many values. */
 const MAX_FOLLOWED = 1_000;
+const MAX_LOGIN_ATTEMPTS = 10;
+const LOGIN_WINDOW_MS = 15 * 60_000;
 
 export interface Profile extends Pick<User, "username" | "bio" | "image"> {
   readonly following: boolean;
@@ -20,16 +22,34 @@ export async function register(data: Data, { password, ...fields }: NewUser): Pr
   return data.users.insert({ ...fields, id: await data.nextId("user"), passwordHash });
 }
 
-export async function logIn({ users }: Data, { email, password }: Login): Promise<User> {
+export async function logIn({ db, users }: Data, { email, password }: Login): Promise<User> {
+  // An attempt counts before its check, so that simultaneous guesses cannot exceed the limit.
+  const key = `{conduit}login-attempts:${email.toLowerCase()}`;
+  const { value: attempts } = await db.increment(key, 1, { initialTtlMs: LOGIN_WINDOW_MS });
+  if (attempts > MAX_LOGIN_ATTEMPTS)
+    throw new Refusal(429, { credentials: ["were tried too often; try again later"] });
   const user = await users.by.email.get(email);
-  if (user !== undefined && (await isPassword(password, user.passwordHash))) return user;
-  throw new Refusal(401, { credentials: ["invalid"] });
+  if (user === undefined || !(await isPassword(password, user.passwordHash)))
+    throw new Refusal(401, { credentials: ["invalid"] });
+  await db.delete(key);
+  return user;
 }
 
 export async function changeUser({ users }: Data, user: User, change: UserChange): Promise<User> {
   const { password, ...fields } = change;
   const secret = password === undefined ? {} : { passwordHash: await hashPassword(password) };
-  return found("user", await users.patch(user.id, { ...fields, ...secret }));
+  const changed = await users.update(user.id, (current) => ({
+    ...stillLoggedIn(user, current),
+    ...fields,
+    ...secret,
+  }));
+  return found("user", changed);
+}
+
+/** Returns the `current` record of `user`, unless the password has changed since the token's check. */
+export function stillLoggedIn(user: User, current: User | undefined): User {
+  if (current?.passwordHash === user.passwordHash) return current;
+  throw new Refusal(401, { token: ["is invalid"] });
 }
 
 export async function findUser({ users }: Data, username: string): Promise<User> {

@@ -44,11 +44,35 @@ test("a user logs in, and changes the account field by field", async () => {
   expect(await logIn("eve@example.com", PASSWORD)).toEqual(refusal(401, "credentials", "invalid"));
 
   const image = "https://example.com/ada.png";
-  await ada.ask("PUT /user", { user: { bio: "Counts", image, password: "another one" } });
-  await ada.ask("PUT /user", { user: { bio: "", username: "Ada", id: 2 } });
-  expect((await ada.ask("GET /user")).user).toEqual({ ...user, username: "Ada", image });
+  const change = { bio: "Counts", image, password: "another one" };
+  const { token } = (await ada.ask("PUT /user", { user: change })).user;
+  const renewed = new Visitor(ada.url, token);
+  await renewed.ask("PUT /user", { user: { bio: "", username: "Ada", id: 2 } });
+  expect((await renewed.ask("GET /user")).user).toEqual({ ...user, username: "Ada", image, token });
   expect(await logIn(user.email, PASSWORD)).toEqual(refusal(401, "credentials", "invalid"));
   expect((await logIn(user.email, "another one")).status).toBe(200);
+});
+
+test("a change of password ends the earlier tokens and their live feeds", async () => {
+  const { ada } = await start();
+  const feed = await ada.followFeed();
+  await feed.shows(titlesOf).toBe("of 0");
+  await ada.ask("PUT /user", { user: { password: "another one" } });
+  expect(await ada.ask("GET /user")).toEqual(refusal(401, "token", "is invalid"));
+  expect(await feed.ended).toBe("ended");
+});
+
+test("an address has ten attempts to log in, also at once and in any case", async () => {
+  const { db, guest } = await start();
+  const logIn = async (email: string, password: string) =>
+    (await guest.ask("POST /users/login", { user: { email, password } })).status;
+  const guesses = Array.from({ length: 12 }, () => logIn("Ada@example.com", "a guess"));
+  expect((await Promise.all(guesses)).filter((status) => status === 401)).toHaveLength(10);
+  expect(await logIn("ada@example.com", PASSWORD)).toBe(429);
+  expect(await logIn("bob@example.com", PASSWORD)).toBe(200);
+  const counterOf = (name: string) => db.getEntry(`{conduit}login-attempts:${name}@example.com`);
+  expect((await counterOf("ada"))?.ttlMs).toBeLessThanOrEqual(15 * 60_000);
+  expect(await counterOf("bob")).toBeUndefined();
 });
 
 test("a name or an address belongs to one user, even if several ask at once", async () => {
