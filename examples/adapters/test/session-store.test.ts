@@ -15,6 +15,8 @@ import { BACKENDS, type Backend, startBackend } from "./backends.js";
 
 interface Session {
   visits?: number;
+  theme?: string;
+  save(done: (error?: unknown) => void): unknown;
   destroy(done: (error?: unknown) => void): unknown;
   regenerate(done: (error?: unknown) => void): unknown;
 }
@@ -33,7 +35,9 @@ async function handle(path: string, session: Session): Promise<string> {
   for (const step of path.split("/")) {
     if (step === "pause") await new Promise((resume) => gate.emit("paused", resume));
     if (step === "visit") session.visits = (session.visits ?? 0) + 1;
-    if (step === "destroy" || step === "regenerate") await promisify(session[step].bind(session))();
+    if (step === "theme") session.theme = "dark";
+    if (step === "destroy" || step === "regenerate" || step === "save")
+      await promisify(session[step].bind(session))();
   }
   return String(session.visits ?? 0);
 }
@@ -94,12 +98,12 @@ describe.each(BACKENDS)("sessions on a %s", (name) => {
       key: keys[0]!,
       ask: (path: string) => ask(second, path, cookie),
       /** Sends the request `fast` while the other server has loaded the session for `slow`. */
-      async overlap(paths: { slow: string; fast: string }): Promise<void> {
+      async overlap(paths: { slow: string; fast: string }): Promise<number> {
         const slow = ask(first, `/pause${paths.slow}`, cookie);
         const [resume] = await once(gate, "paused");
         await ask(second, paths.fast, cookie);
         resume();
-        await slow;
+        return (await slow).status;
       },
     };
   }
@@ -140,6 +144,26 @@ describe.each(BACKENDS)("sessions on a %s", (name) => {
       expect((await site.ask("/")).visits).toBe(0);
     });
 
+    test("concurrent changes of different fields are both kept", async () => {
+      const site = await start(serve);
+      expect(await site.overlap({ slow: "/visit/save/visit", fast: "/theme" })).toBe(200);
+      expect(JSON.parse((await site.db.get(site.key))!)).toMatchObject({
+        visits: 3,
+        theme: "dark",
+      });
+    });
+
+    test("the second of two concurrent changes of one field fails", async () => {
+      const site = await start(serve);
+      expect(await site.overlap({ slow: "/visit/save", fast: "/visit" })).toBe(500);
+      expect((await site.ask("/")).visits).toBe(2);
+    });
+
+    test("saving a change of a session that has ended fails", async () => {
+      const site = await start(serve);
+      expect(await site.overlap({ slow: "/visit/save", fast: "/destroy" })).toBe(500);
+    });
+
     test("a session that cannot be read fails the request", async () => {
       const site = await start(serve);
       await site.db.put(site.key, "not JSON");
@@ -151,6 +175,14 @@ describe.each(BACKENDS)("sessions on a %s", (name) => {
     const site = await start(serveExpress);
     await site.overlap({ slow: "/", fast: "/visit" });
     expect((await site.ask("/")).visits).toBe(2);
+  });
+
+  test("overlapping saves of one request do not conflict", async () => {
+    const store = new TitanSessionStore(backend.connect());
+    const [id, session] = [randomUUID(), { cookie: {}, visits: 0 }];
+    const set = promisify(store.set.bind(store));
+    await Promise.all([1, 2, 3].map((visits) => set(id, Object.assign(session, { visits }))));
+    expect(await promisify(store.get.bind(store))(id)).toMatchObject({ visits: 3 });
   });
 
   test("compareAndSet fails if the stored session has a different generation", async () => {
