@@ -56,6 +56,7 @@ interface StoredWrite {
 }
 
 const NEWLINE = 0x0a;
+const DELETIONS_PER_STEP = 100;
 
 export class TitanSaver extends BaseCheckpointSaver {
   readonly #db: KeyValueStore<Uint8Array>;
@@ -134,7 +135,16 @@ export class TitanSaver extends BaseCheckpointSaver {
     const puts = [...values].map(async ([key, value]) => {
       return { type: "put", key, value: await this.#encode(value) } as const;
     });
-    await this.#db.batch(await Promise.all(puts));
+    // A checkpoint shares its unchanged values with its parent, and is incomplete without them.
+    const hasParent = { key: this.#key("checkpoint", parent, parent.id), exists: true };
+    const { succeeded } = await this.#db.txn({
+      if: parent.id === "" ? [] : [hasParent],
+      then: await Promise.all(puts),
+    });
+    if (!succeeded) {
+      const message = `the thread "${parent.thread}" has no checkpoint ${parent.id}; if the thread was deleted, start a new run`;
+      throw Object.assign(new Error(message), { code: "CHECKPOINT_MISSING" });
+    }
     return toConfig(stored);
   }
 
@@ -168,11 +178,24 @@ export class TitanSaver extends BaseCheckpointSaver {
     });
   }
 
-  /** Deletes the checkpoints first, so that those which still exist are always complete. */
+  /** Deletes the rest only while the thread has no checkpoint, so that none is ever incomplete. */
   async deleteThread(threadId: string): Promise<void> {
     const { thread } = toAddress({ configurable: { thread_id: threadId } });
-    for (const kind of ["checkpoint", "write", "value"] as const) {
-      await this.#db.deleteRange({ prefix: this.#threadPrefix(kind, thread) });
+    const checkpoints = { prefix: this.#threadPrefix("checkpoint", thread) };
+    await this.#db.deleteRange(checkpoints);
+    for (const kind of ["write", "value"] as const) {
+      const step = { prefix: this.#threadPrefix(kind, thread), limit: DELETIONS_PER_STEP };
+      for (;;) {
+        const keys: string[] = [];
+        for await (const key of this.#db.keys(step)) keys.push(key);
+        if (keys.length === 0) break;
+        const isDeleted = await this.#db.transaction(async (tx) => {
+          for await (const _ of tx.entries({ ...checkpoints, limit: 1 })) return false;
+          for (const key of keys) tx.delete(key);
+          return true;
+        });
+        if (!isDeleted) await this.#db.deleteRange(checkpoints);
+      }
     }
   }
 

@@ -82,6 +82,58 @@ describe.each(BACKENDS)("LangGraph on a %s", (name) => {
     ]);
   });
 
+  test.each(["sync", "async"] as const)(
+    "a run whose thread is deleted fails, and leaves no checkpoint: %s",
+    async (durability) => {
+      const graph = new StateGraph(State)
+        .addNode("delete", async () => {
+          await expect
+            .poll(async () => (await connect().getTuple(thread("deleted")))?.metadata?.step)
+            .toBe(0);
+          await connect().deleteThread("deleted");
+          return { words: ["late"] };
+        })
+        .addEdge(START, "delete")
+        .compile({ checkpointer: connect() });
+      await expect(
+        graph.invoke({ words: ["start"] }, { ...thread("deleted"), durability }),
+      ).rejects.toMatchObject({ code: "CHECKPOINT_MISSING" });
+      expect(await connect().getTuple(thread("deleted"))).toBeUndefined();
+    },
+  );
+
+  test("a checkpoint that is added during deleteThread does not outlast its values", async () => {
+    const db = backend.connect().view({ values: "bytes" });
+    const deleteRange = db.deleteRange.bind(db);
+    vi.spyOn(db, "view").mockReturnValueOnce(db);
+    vi.spyOn(db, "deleteRange").mockImplementationOnce(async (range) => {
+      const deleted = await deleteRange(range);
+      await addCheckpoint("overtaken");
+      return deleted;
+    });
+    await new TitanSaver(db).deleteThread("overtaken");
+    expect(await connect().getTuple(thread("overtaken"))).toBeUndefined();
+  });
+
+  test.each(["sync", "async", "exit"] as const)(
+    "a subgraph is interrupted and resumed with the durability %s",
+    async (durability) => {
+      const inner = new StateGraph(State)
+        .addNode("ask", () => ({ words: [interrupt<string, string>("?")] }))
+        .addEdge(START, "ask")
+        .compile();
+      const graph = new StateGraph(State)
+        .addNode("inner", inner)
+        .addEdge(START, "inner")
+        .compile({ checkpointer: connect() });
+      const config = { ...thread(`nested-${durability}`), durability };
+      for (const resume of ["yes", "again"]) {
+        await graph.invoke({ words: [] }, config);
+        expect((await graph.invoke(new Command({ resume }), config)).words.at(-1)).toBe(resume);
+      }
+    },
+  );
+
   test("a checkpoint that is deleted during a read is missing rather than incomplete", async () => {
     const [config, neighbour] = await Promise.all([addCheckpoint("old"), addCheckpoint("older")]);
     const saver = connect();
