@@ -21,7 +21,7 @@ interface Selection {
 }
 
 type Query = Parameters<CustomAdapter["findMany"]>[0];
-type Change = (rows: Rows, row: Row) => Promise<Row | undefined>;
+type Change = (rows: Rows, row: Row, tx: Transaction<unknown>) => Promise<Row | undefined>;
 
 /** This many rows and their index entries fit a cluster's transaction. */
 const ROWS_PER_STEP = 100;
@@ -31,11 +31,6 @@ const idOf = (row: Row) => row["id"] as string | number;
 function assign(fields: Row): Change {
   const given = Object.entries(fields).filter(([, value]) => value !== undefined);
   return (rows, row) => rows.patch(idOf(row), Object.fromEntries(given));
-}
-
-async function remove(rows: Rows, row: Row): Promise<Row> {
-  await rows.delete(idOf(row));
-  return row;
 }
 
 /** Each caller in better-auth chooses the type `T` of its rows, so the results need casts. */
@@ -89,25 +84,55 @@ export class Operations implements CustomAdapter {
   incrementOne<T>(
     request: Selection & { increment: Record<string, number>; set?: Row | undefined },
   ): Promise<T | null> {
-    return this.#changeOne(request, (rows, row) => {
+    return this.#changeOne(request, (rows, row, tx) => {
       const sums: Row = {};
       for (const [field, delta] of Object.entries(request.increment)) {
         sums[field] = Number(row[field] ?? 0) + delta;
       }
-      return assign({ ...sums, ...request.set })(rows, row);
+      return assign({ ...sums, ...request.set })(rows, row, tx);
     });
   }
 
   async delete(selection: Selection): Promise<void> {
-    await this.#changeOne(selection, remove);
+    await this.#changeOne(selection, this.#removal(selection.model));
   }
 
   deleteMany(selection: Selection): Promise<number> {
-    return this.#changeAll(selection, remove);
+    return this.#changeAll(selection, this.#removal(selection.model));
   }
 
   consumeOne<T>(selection: Selection): Promise<T | null> {
-    return this.#changeOne(selection, remove);
+    return this.#changeOne(selection, this.#removal(selection.model));
+  }
+
+  /** Deletes a row, and treats the rows that refer to it as SQL's `ON DELETE` does. */
+  #removal(model: string): Change {
+    return async (rows, row, tx) => {
+      const changes: (() => Promise<unknown>)[] = [];
+      for (const reference of (await this.#scope.table(model)).references) {
+        const { field, onDelete, defaultValue } = reference;
+        const value = row[reference.target] ?? null;
+        if (value === null) continue;
+        const { collection, indexes } = await this.#scope.table(reference.model);
+        const others = collection.in(tx);
+        const where = [{ field, value, operator: "eq", connector: "AND" }] as CleanedWhere[];
+        for await (const other of search(others, indexes, where)) {
+          if (onDelete === "restrict" || onDelete === "no action") {
+            const message = `a row of ${reference.model} refers to this ${model}; delete it first`;
+            throw Object.assign(new Error(message), { code: "ROW_REFERENCED" });
+          }
+          const reset = onDelete === "set default" ? defaultValue : null;
+          const change =
+            onDelete === "cascade"
+              ? this.#removal(reference.model)
+              : assign({ [field]: typeof reset === "function" ? reset() : (reset ?? null) });
+          changes.push(() => change(others, other, tx));
+        }
+      }
+      // The row goes first, so that a cycle of references ends.
+      if (await rows.delete(idOf(row))) for (const change of changes) await change();
+      return row;
+    };
   }
 
   #rowsOf({ collection }: Table): Rows {
@@ -157,7 +182,7 @@ export class Operations implements CustomAdapter {
       const rows = collection.in(tx);
       const current = (await rows.getMany(found.map(idOf))).filter((row) => row !== undefined);
       const matching = current.filter((row) => matches(row, where));
-      return Promise.all(matching.map((row) => change(rows, row)));
+      return Promise.all(matching.map((row) => change(rows, row, tx)));
     });
   }
 }

@@ -10,6 +10,17 @@ export type Indexes = Record<string, IndexOptions>;
 export interface Table {
   readonly collection: Collection<Row, Row, "id", Indexes>;
   readonly indexes: Indexes;
+  /** The fields of any table that refer to this one. */
+  readonly references: readonly Reference[];
+}
+
+/** The `field` of the table `model` holds a row's `target`. All three are stored names. */
+interface Reference {
+  readonly model: string;
+  readonly field: string;
+  readonly target: string;
+  readonly onDelete: string;
+  readonly defaultValue: unknown;
 }
 
 /** better-auth searches by these fields, although its schema declares no index for them. */
@@ -21,12 +32,29 @@ export async function openTables(
   prefix: string,
   options: BetterAuthOptions,
 ): Promise<Map<string, Table>> {
-  const opening = Object.values(getAuthTables(options)).map(async (model) => {
+  const schema = getAuthTables(options);
+  const opening = Object.values(schema).map(async (model) => {
     const indexes = indexesOf(model);
     const collection = await openCollection(db, prefix + model.modelName, { key: "id", indexes });
-    return [model.modelName, { collection, indexes }] as const;
+    return [
+      model.modelName,
+      { collection, indexes, references: referencesTo(model, schema) },
+    ] as const;
   });
   return new Map(await Promise.all(opening));
+}
+
+function referencesTo(table: BetterAuthDBSchema[string], schema: BetterAuthDBSchema): Reference[] {
+  return Object.values(schema).flatMap(({ modelName: model, fields }) =>
+    Object.entries(fields).flatMap(([name, { references, fieldName = name, defaultValue }]) => {
+      if (references === undefined) return [];
+      // A reference names a table by its key in the schema, or by its stored name.
+      if ((schema[references.model]?.modelName ?? references.model) !== table.modelName) return [];
+      const { field, onDelete = "cascade" } = references;
+      const target = table.fields[field]?.fieldName ?? field;
+      return [{ model, field: fieldName, target, onDelete, defaultValue }];
+    }),
+  );
 }
 
 function indexesOf(model: BetterAuthDBSchema[string]): Indexes {

@@ -153,6 +153,47 @@ describe.each(BACKENDS)("better-auth on a %s", (name) => {
     expect(await adapter.findMany({ model })).toMatchObject([{ seat: 2, uses: 9 }]);
   });
 
+  test("deleting a user applies each reference's onDelete to the rows of plugins", async () => {
+    const to = (table: string, onDelete?: "set null" | "restrict") =>
+      ({
+        fields: {
+          owner: {
+            type: "string",
+            required: false,
+            references: { model: table, field: "id", ...(onDelete && { onDelete }) },
+          },
+        },
+      }) as const;
+    const schema = {
+      key: to("user"),
+      use: to("key"),
+      note: to("user", "set null"),
+      debt: to("user", "restrict"),
+    };
+    const own = titanAdapter(backend.connect(), { prefix: "{references}" })({
+      ...OPTIONS,
+      user: { modelName: "people" },
+      plugins: [{ id: "owned", schema }],
+    });
+    const add = async (table: string, data: object) =>
+      (await own.create<object, { id: string }>({ model: table, data })).id;
+    const addUser = (email: string) => add("user", { name: email, email });
+    const remove = (value: string) =>
+      own.delete({ model: "user", where: [{ field: "id", value }] });
+    const counts = () =>
+      Promise.all(["user", "key", "use"].map((table) => own.count({ model: table })));
+    const [ada, bob] = [await addUser("ada@example.com"), await addUser("bob@example.com")];
+    for (const owner of [ada, bob]) await add("use", { owner: await add("key", { owner }) });
+    await add("note", { owner: ada });
+    await add("debt", { owner: bob });
+
+    await expect(remove(bob)).rejects.toMatchObject({ code: "ROW_REFERENCED" });
+    expect(await counts()).toEqual([2, 2, 2]);
+    await remove(ada);
+    expect(await counts()).toEqual([1, 1, 1]);
+    expect(await own.findMany({ model: "note" })).toMatchObject([{ owner: null }]);
+  });
+
   test("the adapter recovers if its first call fails", async () => {
     const db = backend.connect().view({ values: "json" });
     vi.spyOn(db, "view")
