@@ -20,11 +20,12 @@ beforeEach(() => {
 });
 
 /** Opens the old directory by mistake, and then follows the error's advice. */
-async function migrate(directory: string, kind: string): Promise<void> {
+async function migrate(directory: string, kind: string, names: string[] = []): Promise<void> {
   const message = new RegExp(`${kind}.* cannot read.*coming-from\\.md#copy-the-data`);
   await expect(Bitcask.open(join(cwd, directory))).rejects.toThrow(message);
   const program = programs.find((code) => code.includes(`"./${directory}"`)) ?? "";
-  execFileSync(process.execPath, ["--input-type=module", "-e", program], { cwd });
+  const edited = program.replace("names = []", `names = ${JSON.stringify(names)}`);
+  execFileSync(process.execPath, ["--input-type=module", "-e", edited], { cwd, stdio: "pipe" });
 }
 
 test("the documented migration from LevelDB copies every entry", async () => {
@@ -48,4 +49,29 @@ test("the documented migration from LMDB copies every entry", async () => {
   await migrate("lmdb", "LMDB");
   await using copy = await Bitcask.open(join(cwd, "from-lmdb"), { values: "json" });
   expect(await copy.getMany(["ada", "count"])).toEqual([{ born: 1815 }, 2]);
+});
+
+test("the named databases of LMDB keep their equal keys apart", async () => {
+  const source = open(join(cwd, "lmdb"), {});
+  await source.put("1", "root");
+  for (const name of ["users", "posts"]) await source.openDB(name, {}).put("1", name);
+  await source.close();
+  await migrate("lmdb", "LMDB", ["users", "posts"]);
+  await using copy = await Bitcask.open(join(cwd, "from-lmdb"), { values: "json" });
+  expect(await copy.getMany(["1", "users/1", "posts/1"])).toEqual(["root", "users", "posts"]);
+  expect(await copy.count()).toBe(3);
+});
+
+test.each([
+  ["dupSort", { dupSort: true }, ["a", "b"], ["tags"], "cannot copy tags/1"],
+  ["a date", {}, [new Date(0)], ["tags"], "cannot copy tags/1"],
+  ["a database that is not listed", {}, ["a"], [], "Error"],
+])("the migration from LMDB stops at %s", async (_what, options, values, names, message) => {
+  const source = open(join(cwd, "lmdb"), {});
+  const tags = source.openDB("tags", options);
+  for (const value of values) await tags.put("1", value);
+  await source.close();
+  await expect(migrate("lmdb", "LMDB", names)).rejects.toThrow(
+    new RegExp(`\\n\\w*(Error: )?${message}`),
+  );
 });

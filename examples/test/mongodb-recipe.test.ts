@@ -82,6 +82,7 @@ const VALID = post('"a"', '"2024-01-01T00:00:00Z"');
 
 test.each([
   ["an indented document", JSON.stringify(JSON.parse(VALID), undefined, 2)],
+  ["a repeated _id", VALID],
   ["an array", `[${VALID}]`],
   ["a document that does not fit the schema", '{"_id":"b"}'],
   ["NaN", post('"b"', '"2024-01-01T00:00:00Z"', ',"views":{"$numberDouble":"NaN"}')],

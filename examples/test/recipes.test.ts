@@ -102,8 +102,10 @@ describe("cache", () => {
     const db = server.client({ maxConcurrentWatches: 4 });
     const cached = await recipe("cached", db);
     for (const name of NAMES) await db.put(`computing:${name}`, "dead", { ttlMs: 10_000 });
-    const answers = Promise.all(NAMES.map((name) => cached(name, async () => name)));
+    const compute = vi.fn(async (name: string) => name);
+    const answers = Promise.all(NAMES.map((name) => cached(name, () => compute(name))));
     await settle();
+    expect(compute).not.toHaveBeenCalled();
     await server.advance(11_000);
     expect(await answers).toEqual(NAMES);
   });
@@ -120,6 +122,27 @@ test("the rate limiter admits exactly the limit per user and window", async () =
     for (const name of NAMES)
       expect((await times(6, () => allow(name))).filter(Boolean)).toHaveLength(expected);
   }
+});
+
+test("the rate limiter admits no burst around the end of a minute", async () => {
+  const allow = await recipe("allow");
+  await allow("ada");
+  await server.advance(59_000);
+  await allow("ada");
+  await server.advance(2_000);
+  expect([await allow("ada"), await allow("ada")]).toEqual([true, false]);
+});
+
+test("a flag is read from the cluster while its mirror is not current", async () => {
+  const db = json();
+  await db.put("flag:dark", { on: false });
+  const outdated = {
+    isCurrent: false,
+    get: () => ({ on: true }),
+    async [Symbol.asyncDispose]() {},
+  };
+  const isOn = await recipe("isOn", { get: db.get.bind(db), mirror: async () => outdated });
+  expect(await isOn("dark")).toBe(false);
 });
 
 test("sessions have sliding expiry, are not revived by concurrent use, and reject malformed tokens", async () => {
@@ -164,7 +187,7 @@ test("only one user can register a name, in any of its spellings", async () => {
     const granted = await Promise.all(spellings.map((name, id) => claim(name, `${id}`)));
     expect(granted.filter(Boolean)).toHaveLength(1);
   }
-  for (const bad of ["", " \u200b", "a\0", "\ud800"])
+  for (const bad of ["", " \u200b", "a\0", "\ud800", "\u0430da"])
     await expect(claim(bad, "1")).rejects.toThrow("invalid name");
 });
 
