@@ -19,7 +19,7 @@ const NO_FAULTS = {
    * The address of the node that dials is not known, and there are `maxGuests` such nodes already.
    */
   "unknown-peer": 0,
-  /** TLS failed, or `authorize` refused the certificate. */
+  /** TLS failed, or the certificate is not a member's. */
   unauthorized: 0,
   /** The other end did not finish the handshake in time. */
   "handshake-timeout": 0,

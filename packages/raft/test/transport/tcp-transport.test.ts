@@ -1,6 +1,10 @@
 import { getEventListeners } from "node:events";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import type { PeerCertificate } from "node:tls";
 import { freeAddress } from "@titan/platform";
+import { TestAuthority } from "@titan/testkit";
 import { afterEach, describe, expect, test } from "vitest";
 import { toNodeId } from "../../src/core/index.js";
 import { encodeWelcome } from "../../src/transport/tcp-handshake.js";
@@ -223,6 +227,29 @@ describe("TLS", () => {
     await until(() => a.faults.length === 2);
     expect([a.faults, a.frames]).toEqual([["unauthorized", "unauthorized"], []]);
     expect([plain.states, other.states]).toEqual([[], []]);
+  });
+
+  test("a client's certificate is refused, unless `authorize` admits it", async () => {
+    const directory = mkdtempSync(join(tmpdir(), "titan-raft-tls-"));
+    closers.push(() => rmSync(directory, { recursive: true }));
+    const authority = await TestAuthority.create(directory);
+    const issue = async (isServer: boolean) => {
+      const files = await authority.client("a", { isServer, hosts: ["127.0.0.1"] });
+      const [cert, key] = [readFileSync(files.certFile), readFileSync(files.keyFile)];
+      return { ca: authority.pem, cert, key };
+    };
+    const [member, client] = [await issue(true), await issue(false)];
+    const a = await startNode({ tls: member }, 1);
+    const refused = await startNode({ tls: client, peers: { 1: a.address } }, 2);
+    await until(() => refused.faults.length + refused.states.length > 0);
+    expect([a.faults, refused.states]).toEqual([["unauthorized"], []]);
+
+    const b = await startNode({ tls: member, peers: { 1: a.address } }, 2);
+    await until(() => b.states.length === 1);
+    const lenient = await startNode({ tls: { ...member, authorize: () => true } }, 1);
+    const admitted = await startNode({ tls: client, peers: { 1: lenient.address } }, 2);
+    await until(() => admitted.states.length === 1);
+    expect([b.states, admitted.states]).toEqual([["1:up"], ["1:up"]]);
   });
 
   test("a valid certificate of another node is refused by `authorize`, at both ends", async () => {
