@@ -120,11 +120,20 @@ function assignment(member, field) {
   const value =
     field.message === undefined
       ? `$r.${STRICT_READS[field.scalar.method] ?? field.scalar.method}()${field.isEnum ? ` as never` : ""}`
-      : `read${field.message}($r, $r.nestedEnd())`;
+      : `read${field.message}($r, $r.nestedEnd(${earlier(member, field)}))`;
   if (field.repeated) return `append(${member.name}, ${value});`;
   if (member.kind === "oneof")
     return `${member.name} = { $case: "${field.name}", value: ${value} };`;
   return `${member.name} = ${value};`;
+}
+
+/** Generates an expression that is truthy if a message field which is no list has been read already. */
+function earlier(member, field) {
+  if (field.repeated) return "";
+  if (member.kind !== "oneof") return member.name;
+  // Another field of a oneof replaces the earlier one, as the format defines. Without the cast,
+  // TypeScript narrows the variable to its initial value.
+  return `(${member.name} as { $case: string } | undefined)?.$case === "${field.name}"`;
 }
 
 function writeCall(field, value) {

@@ -1,5 +1,5 @@
 export type ProtoErrorCode =
-  /** The input is truncated, has inconsistent lengths or contains invalid UTF-8. */
+  /** The input is truncated, has inconsistent lengths or invalid UTF-8, or repeats a message field. */
   | "PROTO_MALFORMED"
   /** A decoded number is beyond ±(2^53 - 1). Encoding one throws a `RangeError`. */
   | "PROTO_OUT_OF_RANGE"

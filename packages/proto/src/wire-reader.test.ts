@@ -6,7 +6,9 @@ import {
   IncrementResponse,
   PutRequest,
   PutResponse,
+  WriteOperation,
 } from "./gen/titan/v1/codec.js";
+import type { MessageType } from "./message-type.js";
 import { MAX_ELEMENTS } from "./proto-error.js";
 import { EMPTY_BYTES } from "./wire-reader.js";
 
@@ -106,5 +108,25 @@ describe("malformed messages", () => {
     expect(() => BatchRequest.decode(above)).toThrow(
       expect.objectContaining({ code: "PROTO_TOO_MANY" }),
     );
+  });
+});
+
+describe("a field that occurs twice", () => {
+  const joined = <T>(type: MessageType<T, never>, ...parts: object[]) =>
+    type.decode(Buffer.concat(parts.map((part) => type.encode(part as T).finish())));
+  const put = (value: object) => ({ operation: { $case: "put", value } });
+
+  test("is refused if it is a message, whose first part would be lost", () => {
+    expect(() => joined(PutRequest, { quorum: { w: 3 } }, { quorum: {} })).toThrow(malformed);
+    const parts = [put({ key: bytes(1) }), put({ value: bytes(2) })];
+    expect(() => joined(WriteOperation, ...parts)).toThrow(malformed);
+  });
+
+  test("follows the format if it is a scalar, a list or another field of a oneof", () => {
+    expect(joined(PutRequest, { ttlMs: 1 }, { ttlMs: 2 }).ttlMs).toBe(2);
+    const batch = { operations: [put({})] };
+    expect(joined(BatchRequest, batch, batch).operations).toHaveLength(2);
+    const removal = { operation: { $case: "delete", value: {} } };
+    expect(joined(WriteOperation, put({}), removal).operation?.$case).toBe("delete");
   });
 });

@@ -63,8 +63,14 @@ export class WireReader extends protobuf.Reader {
     return this;
   }
 
-  /** Reads the length of a nested message. @returns where it ends */
-  nestedEnd(): number {
+  /**
+   * Reads the length of a nested message.
+   * @param earlier truthy if the field has occurred before. The format defines that as a merge,
+   *   which the generated code cannot do.
+   * @returns where it ends
+   */
+  nestedEnd(earlier?: object | boolean): number {
+    if (earlier) throw this.#malformed("a message field occurs twice (merge it before encoding)");
     const end = this.size() + this.pos;
     if (end > this.len) throw this.#malformed("a length past the end");
     return end;

@@ -1168,7 +1168,7 @@ function readStoreStatus($r: WireReader, $end: number): cluster.StoreStatus {
         maxKeyMemoryBytes = $r.safeUint64();
         break;
       case 66:
-        index = readDiskIndexStatus($r, $r.nestedEnd());
+        index = readDiskIndexStatus($r, $r.nestedEnd(index));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -1369,13 +1369,13 @@ function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusR
         requestsInFlight = $r.safeUint64();
         break;
       case 42:
-        limits = readLimits($r, $r.nestedEnd());
+        limits = readLimits($r, $r.nestedEnd(limits));
         break;
       case 50:
-        store = readStoreStatus($r, $r.nestedEnd());
+        store = readStoreStatus($r, $r.nestedEnd(store));
         break;
       case 58:
-        cluster = readClusterStatus($r, $r.nestedEnd());
+        cluster = readClusterStatus($r, $r.nestedEnd(cluster));
         break;
       case 66:
         accessMode = $r.stringVerify();
@@ -1393,10 +1393,10 @@ function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusR
         requiresClientCertificates = $r.bool();
         break;
       case 106:
-        activity = readNodeActivity($r, $r.nestedEnd());
+        activity = readNodeActivity($r, $r.nestedEnd(activity));
         break;
       case 114:
-        contention = readContentionStatus($r, $r.nestedEnd());
+        contention = readContentionStatus($r, $r.nestedEnd(contention));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -1571,10 +1571,10 @@ function readNodeActivity($r: WireReader, $end: number): cluster.NodeActivity {
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        reads = readCallActivity($r, $r.nestedEnd());
+        reads = readCallActivity($r, $r.nestedEnd(reads));
         break;
       case 18:
-        writes = readCallActivity($r, $r.nestedEnd());
+        writes = readCallActivity($r, $r.nestedEnd(writes));
         break;
       case 24:
         cacheHits = $r.safeUint64();
@@ -1589,7 +1589,7 @@ function readNodeActivity($r: WireReader, $end: number): cluster.NodeActivity {
         residentBytes = $r.safeUint64();
         break;
       case 58:
-        memory = readMemoryStatus($r, $r.nestedEnd());
+        memory = readMemoryStatus($r, $r.nestedEnd(memory));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -1828,22 +1828,22 @@ function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus 
         autoSplit = $r.bool();
         break;
       case 138:
-        growth = readShardGrowth($r, $r.nestedEnd());
+        growth = readShardGrowth($r, $r.nestedEnd(growth));
         break;
       case 146:
-        backups = readBackupStatus($r, $r.nestedEnd());
+        backups = readBackupStatus($r, $r.nestedEnd(backups));
         break;
       case 242:
-        standby = readStandbyStatus($r, $r.nestedEnd());
+        standby = readStandbyStatus($r, $r.nestedEnd(standby));
         break;
       case 250:
-        promotion = readPromotion($r, $r.nestedEnd());
+        promotion = readPromotion($r, $r.nestedEnd(promotion));
         break;
       case 258:
-        balancerActivity = readBalancerActivity($r, $r.nestedEnd());
+        balancerActivity = readBalancerActivity($r, $r.nestedEnd(balancerActivity));
         break;
       case 266:
-        unfinishedRestore = readUnfinishedRestore($r, $r.nestedEnd());
+        unfinishedRestore = readUnfinishedRestore($r, $r.nestedEnd(unfinishedRestore));
         break;
       case 272:
         featureLevel = $r.uint32();
@@ -1950,7 +1950,7 @@ function readBalancerActivity($r: WireReader, $end: number): cluster.BalancerAct
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        plan = readBalancerPlan($r, $r.nestedEnd());
+        plan = readBalancerPlan($r, $r.nestedEnd(plan));
         break;
       case 18:
         append(stalls, readStall($r, $r.nestedEnd()));
@@ -2526,7 +2526,7 @@ function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        node = readClusterNode($r, $r.nestedEnd());
+        node = readClusterNode($r, $r.nestedEnd(node));
         break;
       case 16:
         reachable = $r.bool();
@@ -2559,10 +2559,10 @@ function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
         cpuPercent = $r.uint32();
         break;
       case 130:
-        quorum = readQuorumStatus($r, $r.nestedEnd());
+        quorum = readQuorumStatus($r, $r.nestedEnd(quorum));
         break;
       case 138:
-        transactions = readTransactionStatus($r, $r.nestedEnd());
+        transactions = readTransactionStatus($r, $r.nestedEnd(transactions));
         break;
       case 146:
         keptReplicas = $r.stringVerify();
@@ -2962,7 +2962,7 @@ function readShardStatus($r: WireReader, $end: number): cluster.ShardStatus {
         movingFrom = $r.uint32();
         break;
       case 82:
-        origin = readShardOrigin($r, $r.nestedEnd());
+        origin = readShardOrigin($r, $r.nestedEnd(origin));
         break;
       case 90:
         splitPhase = $r.stringVerify();
@@ -3416,7 +3416,7 @@ function readGetClusterMapResponse($r: WireReader, $end: number): cluster.GetClu
         append(keyspaces, readKeyspace($r, $r.nestedEnd()));
         break;
       case 50:
-        health = readClusterHealth($r, $r.nestedEnd());
+        health = readClusterHealth($r, $r.nestedEnd(health));
         break;
       case 56:
         pipelinesScans = $r.bool();
@@ -3428,7 +3428,7 @@ function readGetClusterMapResponse($r: WireReader, $end: number): cluster.GetClu
         pipelinesTakes = $r.bool();
         break;
       case 122:
-        site = readClusterSite($r, $r.nestedEnd());
+        site = readClusterSite($r, $r.nestedEnd(site));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -3750,7 +3750,7 @@ function readHelloResponse($r: WireReader, $end: number): cluster.HelloResponse 
         map = $r.bytes();
         break;
       case 50:
-        self = readClusterNode($r, $r.nestedEnd());
+        self = readClusterNode($r, $r.nestedEnd(self));
         break;
       case 56:
         featureLevel = $r.uint32();
@@ -3948,7 +3948,7 @@ function readJoinRequest($r: WireReader, $end: number): cluster.JoinRequest {
         joinToken = $r.stringVerify();
         break;
       case 18:
-        node = readClusterNode($r, $r.nestedEnd());
+        node = readClusterNode($r, $r.nestedEnd(node));
         break;
       case 26:
         clusterId = $r.stringVerify();
@@ -4053,7 +4053,7 @@ function readKeyspace($r: WireReader, $end: number): cluster.Keyspace {
         defaultTtlMs = $r.safeUint64();
         break;
       case 26:
-        quorum = readQuorumSettings($r, $r.nestedEnd());
+        quorum = readQuorumSettings($r, $r.nestedEnd(quorum));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -4204,10 +4204,10 @@ function readCreateKeyspaceRequest($r: WireReader, $end: number): cluster.Create
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        keyspace = readKeyspace($r, $r.nestedEnd());
+        keyspace = readKeyspace($r, $r.nestedEnd(keyspace));
         break;
       case 18:
-        restore = readRestoreStart($r, $r.nestedEnd());
+        restore = readRestoreStart($r, $r.nestedEnd(restore));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -4651,7 +4651,7 @@ function readReportBackupRequest($r: WireReader, $end: number): alter.ReportBack
         backupAgeMs = $r.safeUint64();
         break;
       case 18:
-        feed = readContinuousBackupStatus($r, $r.nestedEnd());
+        feed = readContinuousBackupStatus($r, $r.nestedEnd(feed));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -5098,7 +5098,7 @@ function readKeyValue($r: WireReader, $end: number): kv.KeyValue {
         ttlMs = $r.safeUint64();
         break;
       case 42:
-        versions = readVersions($r, $r.nestedEnd());
+        versions = readVersions($r, $r.nestedEnd(versions));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -5204,10 +5204,10 @@ function readPutRequest($r: WireReader, $end: number): kv.PutRequest {
         ttlMs = $r.safeUint64();
         break;
       case 42:
-        writeId = readWriteId($r, $r.nestedEnd());
+        writeId = readWriteId($r, $r.nestedEnd(writeId));
         break;
       case 50:
-        quorum = readQuorumOptions($r, $r.nestedEnd());
+        quorum = readQuorumOptions($r, $r.nestedEnd(quorum));
         break;
       case 56:
         lateAnswerMs = $r.uint32();
@@ -5259,7 +5259,7 @@ function readPutResponse($r: WireReader, $end: number): kv.PutResponse {
         shard = $r.uint32();
         break;
       case 26:
-        versions = readVersions($r, $r.nestedEnd());
+        versions = readVersions($r, $r.nestedEnd(versions));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -5312,13 +5312,13 @@ function readGetRequest($r: WireReader, $end: number): kv.GetRequest {
         keyspace = $r.stringVerify();
         break;
       case 26:
-        read = readReadOptions($r, $r.nestedEnd());
+        read = readReadOptions($r, $r.nestedEnd(read));
         break;
       case 34:
-        quorum = readQuorumOptions($r, $r.nestedEnd());
+        quorum = readQuorumOptions($r, $r.nestedEnd(quorum));
         break;
       case 66:
-        turn = readTurnRequest($r, $r.nestedEnd());
+        turn = readTurnRequest($r, $r.nestedEnd(turn));
         break;
       case 88:
         allowUnconfirmed = $r.bool();
@@ -5528,10 +5528,10 @@ function readGetResponse($r: WireReader, $end: number): kv.GetResponse {
         shardRevision = $r.safeUint64();
         break;
       case 58:
-        versions = readVersions($r, $r.nestedEnd());
+        versions = readVersions($r, $r.nestedEnd(versions));
         break;
       case 90:
-        turn = readTurnResult($r, $r.nestedEnd());
+        turn = readTurnResult($r, $r.nestedEnd(turn));
         break;
       case 112:
         unconfirmed = $r.bool();
@@ -5591,10 +5591,10 @@ function readDeleteRequest($r: WireReader, $end: number): kv.DeleteRequest {
         keyspace = $r.stringVerify();
         break;
       case 26:
-        writeId = readWriteId($r, $r.nestedEnd());
+        writeId = readWriteId($r, $r.nestedEnd(writeId));
         break;
       case 34:
-        quorum = readQuorumOptions($r, $r.nestedEnd());
+        quorum = readQuorumOptions($r, $r.nestedEnd(quorum));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -5645,7 +5645,7 @@ function readDeleteResponse($r: WireReader, $end: number): kv.DeleteResponse {
         shard = $r.uint32();
         break;
       case 34:
-        versions = readVersions($r, $r.nestedEnd());
+        versions = readVersions($r, $r.nestedEnd(versions));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -5807,13 +5807,13 @@ function readWriteOperation($r: WireReader, $end: number): kv.WriteOperation {
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        operation = { $case: "put", value: readPutOperation($r, $r.nestedEnd()) };
+        operation = { $case: "put", value: readPutOperation($r, $r.nestedEnd((operation as { $case: string } | undefined)?.$case === "put")) };
         break;
       case 18:
-        operation = { $case: "delete", value: readDeleteOperation($r, $r.nestedEnd()) };
+        operation = { $case: "delete", value: readDeleteOperation($r, $r.nestedEnd((operation as { $case: string } | undefined)?.$case === "delete")) };
         break;
       case 26:
-        putKeepingTtl = readPutOperation($r, $r.nestedEnd());
+        putKeepingTtl = readPutOperation($r, $r.nestedEnd(putKeepingTtl));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -5873,13 +5873,13 @@ function readBatchRequest($r: WireReader, $end: number): kv.BatchRequest {
         keyspace = $r.stringVerify();
         break;
       case 26:
-        writeId = readWriteId($r, $r.nestedEnd());
+        writeId = readWriteId($r, $r.nestedEnd(writeId));
         break;
       case 32:
         allowNonAtomic = $r.bool();
         break;
       case 42:
-        quorum = readQuorumOptions($r, $r.nestedEnd());
+        quorum = readQuorumOptions($r, $r.nestedEnd(quorum));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -6007,7 +6007,7 @@ function readCompareAndSetRequest($r: WireReader, $end: number): kv.CompareAndSe
         ttlMs = $r.safeUint64();
         break;
       case 74:
-        writeId = readWriteId($r, $r.nestedEnd());
+        writeId = readWriteId($r, $r.nestedEnd(writeId));
         break;
       case 80:
         keepTtl = $r.bool();
@@ -6087,7 +6087,7 @@ function readCompareAndSetResponse($r: WireReader, $end: number): kv.CompareAndS
         revision = $r.safeUint64();
         break;
       case 26:
-        current = readKeyValue($r, $r.nestedEnd());
+        current = readKeyValue($r, $r.nestedEnd(current));
         break;
       case 32:
         shard = $r.uint32();
@@ -6152,7 +6152,7 @@ function readIncrementRequest($r: WireReader, $end: number): kv.IncrementRequest
         ttlMs = $r.safeUint64();
         break;
       case 42:
-        writeId = readWriteId($r, $r.nestedEnd());
+        writeId = readWriteId($r, $r.nestedEnd(writeId));
         break;
       case 48:
         keepTtl = $r.bool();
@@ -6332,13 +6332,13 @@ function readTxnOperation($r: WireReader, $end: number): kv.TxnOperation {
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        operation = { $case: "put", value: readPutOperation($r, $r.nestedEnd()) };
+        operation = { $case: "put", value: readPutOperation($r, $r.nestedEnd((operation as { $case: string } | undefined)?.$case === "put")) };
         break;
       case 18:
-        operation = { $case: "delete", value: readDeleteOperation($r, $r.nestedEnd()) };
+        operation = { $case: "delete", value: readDeleteOperation($r, $r.nestedEnd((operation as { $case: string } | undefined)?.$case === "delete")) };
         break;
       case 26:
-        operation = { $case: "get", value: readGetOperation($r, $r.nestedEnd()) };
+        operation = { $case: "get", value: readGetOperation($r, $r.nestedEnd((operation as { $case: string } | undefined)?.$case === "get")) };
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -6392,13 +6392,13 @@ function readTxnResult($r: WireReader, $end: number): kv.TxnResult {
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        result = { $case: "put", value: readPutResponse($r, $r.nestedEnd()) };
+        result = { $case: "put", value: readPutResponse($r, $r.nestedEnd((result as { $case: string } | undefined)?.$case === "put")) };
         break;
       case 18:
-        result = { $case: "delete", value: readDeleteResponse($r, $r.nestedEnd()) };
+        result = { $case: "delete", value: readDeleteResponse($r, $r.nestedEnd((result as { $case: string } | undefined)?.$case === "delete")) };
         break;
       case 26:
-        result = { $case: "get", value: readGetResponse($r, $r.nestedEnd()) };
+        result = { $case: "get", value: readGetResponse($r, $r.nestedEnd((result as { $case: string } | undefined)?.$case === "get")) };
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -6471,7 +6471,7 @@ function readTxnRequest($r: WireReader, $end: number): kv.TxnRequest {
         keyspace = $r.stringVerify();
         break;
       case 42:
-        writeId = readWriteId($r, $r.nestedEnd());
+        writeId = readWriteId($r, $r.nestedEnd(writeId));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -6580,7 +6580,7 @@ function readScanRequest($r: WireReader, $end: number): kv.ScanRequest {
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        range = readKeyRange($r, $r.nestedEnd());
+        range = readKeyRange($r, $r.nestedEnd(range));
         break;
       case 18:
         keyspace = $r.stringVerify();
@@ -6601,10 +6601,10 @@ function readScanRequest($r: WireReader, $end: number): kv.ScanRequest {
         pageSize = $r.uint32();
         break;
       case 66:
-        read = readReadOptions($r, $r.nestedEnd());
+        read = readReadOptions($r, $r.nestedEnd(read));
         break;
       case 74:
-        quorum = readQuorumOptions($r, $r.nestedEnd());
+        quorum = readQuorumOptions($r, $r.nestedEnd(quorum));
         break;
       case 80:
         countOnly = $r.bool();
@@ -6710,7 +6710,7 @@ function readWatchRequest($r: WireReader, $end: number): kv.WatchRequest {
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        range = readKeyRange($r, $r.nestedEnd());
+        range = readKeyRange($r, $r.nestedEnd(range));
         break;
       case 18:
         keyspace = $r.stringVerify();
@@ -6770,7 +6770,7 @@ function readChange($r: WireReader, $end: number): kv.Change {
         kind = $r.int32() as never;
         break;
       case 18:
-        entry = readKeyValue($r, $r.nestedEnd());
+        entry = readKeyValue($r, $r.nestedEnd(entry));
         break;
       case 24:
         shard = $r.uint32();
@@ -6864,7 +6864,7 @@ function readWatchResponse($r: WireReader, $end: number): kv.WatchResponse {
         append(progress, readShardRevision($r, $r.nestedEnd()));
         break;
       case 26:
-        compacted = readCompacted($r, $r.nestedEnd());
+        compacted = readCompacted($r, $r.nestedEnd(compacted));
         break;
       case 32:
         keyspaceNumber = $r.uint32();
@@ -6917,7 +6917,7 @@ function readOpenSessionRequest($r: WireReader, $end: number): kv.OpenSessionReq
         allowPartial = $r.bool();
         break;
       case 26:
-        extend = readSessionShard($r, $r.nestedEnd());
+        extend = readSessionShard($r, $r.nestedEnd(extend));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -7082,7 +7082,7 @@ function readOpenSessionResponse($r: WireReader, $end: number): kv.OpenSessionRe
         idleTimeoutMs = $r.safeUint64();
         break;
       case 26:
-        partial = readPartialSession($r, $r.nestedEnd());
+        partial = readPartialSession($r, $r.nestedEnd(partial));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -7192,7 +7192,7 @@ function readExpireRequest($r: WireReader, $end: number): kv.ExpireRequest {
         keyspace = $r.stringVerify();
         break;
       case 34:
-        writeId = readWriteId($r, $r.nestedEnd());
+        writeId = readWriteId($r, $r.nestedEnd(writeId));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -7283,7 +7283,7 @@ function readTakeRequest($r: WireReader, $end: number): kv.TakeRequest {
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        range = readKeyRange($r, $r.nestedEnd());
+        range = readKeyRange($r, $r.nestedEnd(range));
         break;
       case 18:
         keyspace = $r.stringVerify();
@@ -7298,7 +7298,7 @@ function readTakeRequest($r: WireReader, $end: number): kv.TakeRequest {
         holdMs = $r.safeUint64();
         break;
       case 50:
-        writeId = readWriteId($r, $r.nestedEnd());
+        writeId = readWriteId($r, $r.nestedEnd(writeId));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -7378,7 +7378,7 @@ function readDeleteRangeRequest($r: WireReader, $end: number): kv.DeleteRangeReq
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        range = readKeyRange($r, $r.nestedEnd());
+        range = readKeyRange($r, $r.nestedEnd(range));
         break;
       case 18:
         keyspace = $r.stringVerify();
@@ -7387,7 +7387,7 @@ function readDeleteRangeRequest($r: WireReader, $end: number): kv.DeleteRangeReq
         cursor = $r.bytes();
         break;
       case 34:
-        quorum = readQuorumOptions($r, $r.nestedEnd());
+        quorum = readQuorumOptions($r, $r.nestedEnd(quorum));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -7506,7 +7506,7 @@ function readRangeRead($r: WireReader, $end: number): kv.RangeRead {
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        range = readKeyRange($r, $r.nestedEnd());
+        range = readKeyRange($r, $r.nestedEnd(range));
         break;
       case 18:
         append(entries, readKeyRead($r, $r.nestedEnd()));
@@ -7574,10 +7574,10 @@ function readCommitRequest($r: WireReader, $end: number): kv.CommitRequest {
         keyspace = $r.stringVerify();
         break;
       case 42:
-        writeId = readWriteId($r, $r.nestedEnd());
+        writeId = readWriteId($r, $r.nestedEnd(writeId));
         break;
       case 74:
-        turn = readHeldTurn($r, $r.nestedEnd());
+        turn = readHeldTurn($r, $r.nestedEnd(turn));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -7693,7 +7693,7 @@ function readGetManyRequest($r: WireReader, $end: number): kv.GetManyRequest {
         append(ranges, readKeyRange($r, $r.nestedEnd()));
         break;
       case 34:
-        scan = readScanAndFetch($r, $r.nestedEnd());
+        scan = readScanAndFetch($r, $r.nestedEnd(scan));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -7743,7 +7743,7 @@ function readScanAndFetch($r: WireReader, $end: number): kv.ScanAndFetch {
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        range = readKeyRange($r, $r.nestedEnd());
+        range = readKeyRange($r, $r.nestedEnd(range));
         break;
       case 16:
         reverse = $r.bool();
@@ -7764,7 +7764,7 @@ function readScanAndFetch($r: WireReader, $end: number): kv.ScanAndFetch {
         wholeRange = $r.bool();
         break;
       case 66:
-        selection = readKeySelection($r, $r.nestedEnd());
+        selection = readKeySelection($r, $r.nestedEnd(selection));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -8015,7 +8015,7 @@ function readGetManyResponse($r: WireReader, $end: number): kv.GetManyResponse {
         rangesDiffer = $r.bool();
         break;
       case 26:
-        page = readFetchedPage($r, $r.nestedEnd());
+        page = readFetchedPage($r, $r.nestedEnd(page));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -8164,7 +8164,7 @@ function readPinnedKeyspace($r: WireReader, $end: number): backup.PinnedKeyspace
         defaultTtlMs = $r.safeUint64();
         break;
       case 34:
-        quorum = readQuorumSettings($r, $r.nestedEnd());
+        quorum = readQuorumSettings($r, $r.nestedEnd(quorum));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -8484,7 +8484,7 @@ function readReadPinRequest($r: WireReader, $end: number): backup.ReadPinRequest
         backupId = $r.stringVerify();
         break;
       case 18:
-        pin = readShardPin($r, $r.nestedEnd());
+        pin = readShardPin($r, $r.nestedEnd(pin));
         break;
       case 24:
         keyspaceId = $r.uint32();
@@ -8499,7 +8499,7 @@ function readReadPinRequest($r: WireReader, $end: number): backup.ReadPinRequest
         sinceRevision = $r.safeUint64();
         break;
       case 58:
-        quorum = readReadPinQuorum($r, $r.nestedEnd());
+        quorum = readReadPinQuorum($r, $r.nestedEnd(quorum));
         break;
       case 64:
         pages = $r.uint32();
@@ -8746,7 +8746,7 @@ function readNodeCapacity($r: WireReader, $end: number): backup.NodeCapacity {
         node = $r.uint32();
         break;
       case 18:
-        status = readGetStatusResponse($r, $r.nestedEnd());
+        status = readGetStatusResponse($r, $r.nestedEnd(status));
         break;
       case 24:
         minFreeBytes = $r.safeUint64();
@@ -8850,10 +8850,10 @@ function readRestoreEntriesResponse($r: WireReader, $end: number): backup.Restor
         maxSiblingBytes = $r.safeUint64();
         break;
       case 26:
-        capacity = readClusterCapacity($r, $r.nestedEnd());
+        capacity = readClusterCapacity($r, $r.nestedEnd(capacity));
         break;
       case 42:
-        current = readCurrentKeyspaces($r, $r.nestedEnd());
+        current = readCurrentKeyspaces($r, $r.nestedEnd(current));
         break;
       case 48:
         hasKeys = $r.bool();
@@ -9118,7 +9118,7 @@ function readListChangesRequest($r: WireReader, $end: number): feed.ListChangesR
         shard = $r.uint32();
         break;
       case 26:
-        position = readChangePosition($r, $r.nestedEnd());
+        position = readChangePosition($r, $r.nestedEnd(position));
         break;
       case 34:
         append(keyspaces, readKeyspaceId($r, $r.nestedEnd()));
@@ -9190,7 +9190,7 @@ function readListChangesResponse($r: WireReader, $end: number): feed.ListChanges
         bytes = $r.safeUint64();
         break;
       case 34:
-        next = readChangePosition($r, $r.nestedEnd());
+        next = readChangePosition($r, $r.nestedEnd(next));
         break;
       case 40:
         overflowed = $r.bool();
@@ -10186,7 +10186,7 @@ function readScanSnapshotRequest($r: WireReader, $end: number): snapshot.ScanSna
         keyspace = $r.stringVerify();
         break;
       case 26:
-        range = readKeyRange($r, $r.nestedEnd());
+        range = readKeyRange($r, $r.nestedEnd(range));
         break;
       case 32:
         reverse = $r.bool();
@@ -10201,13 +10201,13 @@ function readScanSnapshotRequest($r: WireReader, $end: number): snapshot.ScanSna
         cursor = $r.bytes();
         break;
       case 66:
-        count = readSnapshotCountRequest($r, $r.nestedEnd());
+        count = readSnapshotCountRequest($r, $r.nestedEnd(count));
         break;
       case 72:
         pages = $r.uint32();
         break;
       case 82:
-        fetch = readGetManyRequest($r, $r.nestedEnd());
+        fetch = readGetManyRequest($r, $r.nestedEnd(fetch));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -10342,10 +10342,10 @@ function readScanSnapshotResponse($r: WireReader, $end: number): snapshot.ScanSn
         cursor = $r.bytes();
         break;
       case 26:
-        counted = readSnapshotCount($r, $r.nestedEnd());
+        counted = readSnapshotCount($r, $r.nestedEnd(counted));
         break;
       case 34:
-        fetched = readGetManyResponse($r, $r.nestedEnd());
+        fetched = readGetManyResponse($r, $r.nestedEnd(fetched));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -10467,52 +10467,52 @@ function readPipelineCall($r: WireReader, $end: number): pipeline.PipelineCall {
         timeoutMs = $r.safeUint64();
         break;
       case 26:
-        call = { $case: "put", value: readPutRequest($r, $r.nestedEnd()) };
+        call = { $case: "put", value: readPutRequest($r, $r.nestedEnd((call as { $case: string } | undefined)?.$case === "put")) };
         break;
       case 34:
-        call = { $case: "get", value: readGetRequest($r, $r.nestedEnd()) };
+        call = { $case: "get", value: readGetRequest($r, $r.nestedEnd((call as { $case: string } | undefined)?.$case === "get")) };
         break;
       case 42:
-        call = { $case: "delete", value: readDeleteRequest($r, $r.nestedEnd()) };
+        call = { $case: "delete", value: readDeleteRequest($r, $r.nestedEnd((call as { $case: string } | undefined)?.$case === "delete")) };
         break;
       case 50:
-        call = { $case: "batch", value: readBatchRequest($r, $r.nestedEnd()) };
+        call = { $case: "batch", value: readBatchRequest($r, $r.nestedEnd((call as { $case: string } | undefined)?.$case === "batch")) };
         break;
       case 58:
-        call = { $case: "compareAndSet", value: readCompareAndSetRequest($r, $r.nestedEnd()) };
+        call = { $case: "compareAndSet", value: readCompareAndSetRequest($r, $r.nestedEnd((call as { $case: string } | undefined)?.$case === "compareAndSet")) };
         break;
       case 66:
-        call = { $case: "increment", value: readIncrementRequest($r, $r.nestedEnd()) };
+        call = { $case: "increment", value: readIncrementRequest($r, $r.nestedEnd((call as { $case: string } | undefined)?.$case === "increment")) };
         break;
       case 74:
-        call = { $case: "txn", value: readTxnRequest($r, $r.nestedEnd()) };
+        call = { $case: "txn", value: readTxnRequest($r, $r.nestedEnd((call as { $case: string } | undefined)?.$case === "txn")) };
         break;
       case 82:
         traceparent = $r.stringVerify();
         break;
       case 90:
-        commit = readCommitRequest($r, $r.nestedEnd());
+        commit = readCommitRequest($r, $r.nestedEnd(commit));
         break;
       case 98:
-        getMany = readGetManyRequest($r, $r.nestedEnd());
+        getMany = readGetManyRequest($r, $r.nestedEnd(getMany));
         break;
       case 106:
-        firstPage = readScanRequest($r, $r.nestedEnd());
+        firstPage = readScanRequest($r, $r.nestedEnd(firstPage));
         break;
       case 114:
-        smallTake = readTakeRequest($r, $r.nestedEnd());
+        smallTake = readTakeRequest($r, $r.nestedEnd(smallTake));
         break;
       case 122:
-        openSnapshot = readOpenSnapshotRequest($r, $r.nestedEnd());
+        openSnapshot = readOpenSnapshotRequest($r, $r.nestedEnd(openSnapshot));
         break;
       case 130:
-        readSnapshot = readReadSnapshotRequest($r, $r.nestedEnd());
+        readSnapshot = readReadSnapshotRequest($r, $r.nestedEnd(readSnapshot));
         break;
       case 138:
-        scanSnapshot = readScanSnapshotRequest($r, $r.nestedEnd());
+        scanSnapshot = readScanSnapshotRequest($r, $r.nestedEnd(scanSnapshot));
         break;
       case 146:
-        releaseSnapshot = readReleaseSnapshotRequest($r, $r.nestedEnd());
+        releaseSnapshot = readReleaseSnapshotRequest($r, $r.nestedEnd(releaseSnapshot));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -10714,55 +10714,55 @@ function readPipelineAnswer($r: WireReader, $end: number): pipeline.PipelineAnsw
         id = $r.safeUint64();
         break;
       case 18:
-        answer = { $case: "put", value: readPutResponse($r, $r.nestedEnd()) };
+        answer = { $case: "put", value: readPutResponse($r, $r.nestedEnd((answer as { $case: string } | undefined)?.$case === "put")) };
         break;
       case 26:
-        answer = { $case: "get", value: readGetResponse($r, $r.nestedEnd()) };
+        answer = { $case: "get", value: readGetResponse($r, $r.nestedEnd((answer as { $case: string } | undefined)?.$case === "get")) };
         break;
       case 34:
-        answer = { $case: "delete", value: readDeleteResponse($r, $r.nestedEnd()) };
+        answer = { $case: "delete", value: readDeleteResponse($r, $r.nestedEnd((answer as { $case: string } | undefined)?.$case === "delete")) };
         break;
       case 42:
-        answer = { $case: "batch", value: readBatchResponse($r, $r.nestedEnd()) };
+        answer = { $case: "batch", value: readBatchResponse($r, $r.nestedEnd((answer as { $case: string } | undefined)?.$case === "batch")) };
         break;
       case 50:
-        answer = { $case: "compareAndSet", value: readCompareAndSetResponse($r, $r.nestedEnd()) };
+        answer = { $case: "compareAndSet", value: readCompareAndSetResponse($r, $r.nestedEnd((answer as { $case: string } | undefined)?.$case === "compareAndSet")) };
         break;
       case 58:
-        answer = { $case: "increment", value: readIncrementResponse($r, $r.nestedEnd()) };
+        answer = { $case: "increment", value: readIncrementResponse($r, $r.nestedEnd((answer as { $case: string } | undefined)?.$case === "increment")) };
         break;
       case 66:
-        answer = { $case: "txn", value: readTxnResponse($r, $r.nestedEnd()) };
+        answer = { $case: "txn", value: readTxnResponse($r, $r.nestedEnd((answer as { $case: string } | undefined)?.$case === "txn")) };
         break;
       case 74:
-        answer = { $case: "failure", value: readPipelineFailure($r, $r.nestedEnd()) };
+        answer = { $case: "failure", value: readPipelineFailure($r, $r.nestedEnd((answer as { $case: string } | undefined)?.$case === "failure")) };
         break;
       case 80:
         answer = { $case: "tooLarge", value: $r.bool() };
         break;
       case 90:
-        commit = readCommitResponse($r, $r.nestedEnd());
+        commit = readCommitResponse($r, $r.nestedEnd(commit));
         break;
       case 98:
-        getMany = readGetManyResponse($r, $r.nestedEnd());
+        getMany = readGetManyResponse($r, $r.nestedEnd(getMany));
         break;
       case 106:
-        firstPage = readScanResponse($r, $r.nestedEnd());
+        firstPage = readScanResponse($r, $r.nestedEnd(firstPage));
         break;
       case 114:
-        smallTake = readTakeResponse($r, $r.nestedEnd());
+        smallTake = readTakeResponse($r, $r.nestedEnd(smallTake));
         break;
       case 122:
-        openSnapshot = readOpenSnapshotResponse($r, $r.nestedEnd());
+        openSnapshot = readOpenSnapshotResponse($r, $r.nestedEnd(openSnapshot));
         break;
       case 130:
-        readSnapshot = readReadSnapshotResponse($r, $r.nestedEnd());
+        readSnapshot = readReadSnapshotResponse($r, $r.nestedEnd(readSnapshot));
         break;
       case 138:
-        scanSnapshot = readScanSnapshotResponse($r, $r.nestedEnd());
+        scanSnapshot = readScanSnapshotResponse($r, $r.nestedEnd(scanSnapshot));
         break;
       case 146:
-        releaseSnapshot = readReleaseSnapshotResponse($r, $r.nestedEnd());
+        releaseSnapshot = readReleaseSnapshotResponse($r, $r.nestedEnd(releaseSnapshot));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -10926,7 +10926,7 @@ function readCreateQuorumKeyspaceRequest($r: WireReader, $end: number): quorum.C
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        keyspace = readKeyspace($r, $r.nestedEnd());
+        keyspace = readKeyspace($r, $r.nestedEnd(keyspace));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -11252,7 +11252,7 @@ function readReconcilePinsResponse($r: WireReader, $end: number): rescue.Reconci
         append(pins, readShardPin($r, $r.nestedEnd()));
         break;
       case 18:
-        report = readRescueReport($r, $r.nestedEnd());
+        report = readRescueReport($r, $r.nestedEnd(report));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -11642,7 +11642,7 @@ function readWriteStepRequest($r: WireReader, $end: number): restore.WriteStepRe
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        at = readRestoreStep($r, $r.nestedEnd());
+        at = readRestoreStep($r, $r.nestedEnd(at));
         break;
       case 18:
         keyspace = $r.stringVerify();
@@ -11726,7 +11726,7 @@ function readFenceStepsRequest($r: WireReader, $end: number): restore.FenceSteps
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        at = readRestoreStep($r, $r.nestedEnd());
+        at = readRestoreStep($r, $r.nestedEnd(at));
         break;
       case 16:
         quorum = $r.bool();
@@ -11927,10 +11927,10 @@ function readGetStandbyResponse($r: WireReader, $end: number): standby.GetStandb
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        standby = readStandbyStatus($r, $r.nestedEnd());
+        standby = readStandbyStatus($r, $r.nestedEnd(standby));
         break;
       case 18:
-        promotion = readPromotion($r, $r.nestedEnd());
+        promotion = readPromotion($r, $r.nestedEnd(promotion));
         break;
       case 24:
         term = $r.safeUint64();
@@ -11939,7 +11939,7 @@ function readGetStandbyResponse($r: WireReader, $end: number): standby.GetStandb
         holder = $r.stringVerify();
         break;
       case 42:
-        progress = readStandbyProgress($r, $r.nestedEnd());
+        progress = readStandbyProgress($r, $r.nestedEnd(progress));
         break;
       case 48:
         wallMs = $r.safeUint64();
@@ -11948,7 +11948,7 @@ function readGetStandbyResponse($r: WireReader, $end: number): standby.GetStandb
         append(nodes, readNodeCapacity($r, $r.nestedEnd()));
         break;
       case 66:
-        sources = readCurrentKeyspaces($r, $r.nestedEnd());
+        sources = readCurrentKeyspaces($r, $r.nestedEnd(sources));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -12033,7 +12033,7 @@ function readClaimStandbyResponse($r: WireReader, $end: number): standby.ClaimSt
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        progress = readStandbyProgress($r, $r.nestedEnd());
+        progress = readStandbyProgress($r, $r.nestedEnd(progress));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -12131,10 +12131,10 @@ function readUpdateStandbyRequest($r: WireReader, $end: number): standby.UpdateS
         sequence = $r.safeUint64();
         break;
       case 26:
-        progress = readStandbyProgress($r, $r.nestedEnd());
+        progress = readStandbyProgress($r, $r.nestedEnd(progress));
         break;
       case 34:
-        catalog = readStandbyCatalog($r, $r.nestedEnd());
+        catalog = readStandbyCatalog($r, $r.nestedEnd(catalog));
         break;
       case 40:
         confirmedSequence = $r.safeUint64();
@@ -12336,7 +12336,7 @@ function readPromoteStandbyResponse($r: WireReader, $end: number): standby.Promo
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        promotion = readPromotion($r, $r.nestedEnd());
+        promotion = readPromotion($r, $r.nestedEnd(promotion));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
@@ -12537,7 +12537,7 @@ function readWatchStart($r: WireReader, $end: number): watch.WatchStart {
         id = $r.safeUint64();
         break;
       case 18:
-        request = readWatchRequest($r, $r.nestedEnd());
+        request = readWatchRequest($r, $r.nestedEnd(request));
         break;
       case 24:
         creditBytes = $r.uint32();
@@ -12716,7 +12716,7 @@ function readWatchEnd($r: WireReader, $end: number): watch.WatchEnd {
         id = $r.safeUint64();
         break;
       case 18:
-        failure = readPipelineFailure($r, $r.nestedEnd());
+        failure = readPipelineFailure($r, $r.nestedEnd(failure));
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);

@@ -42,7 +42,7 @@ function readServerReflectionRequest($r: WireReader, $end: number): reflection.S
         messageRequest = { $case: "fileContainingSymbol", value: $r.stringVerify() };
         break;
       case 42:
-        messageRequest = { $case: "fileContainingExtension", value: readExtensionRequest($r, $r.nestedEnd()) };
+        messageRequest = { $case: "fileContainingExtension", value: readExtensionRequest($r, $r.nestedEnd((messageRequest as { $case: string } | undefined)?.$case === "fileContainingExtension")) };
         break;
       case 50:
         messageRequest = { $case: "allExtensionNumbersOfType", value: $r.stringVerify() };
@@ -156,19 +156,19 @@ function readServerReflectionResponse($r: WireReader, $end: number): reflection.
         validHost = $r.stringVerify();
         break;
       case 18:
-        originalRequest = readServerReflectionRequest($r, $r.nestedEnd());
+        originalRequest = readServerReflectionRequest($r, $r.nestedEnd(originalRequest));
         break;
       case 34:
-        messageResponse = { $case: "fileDescriptorResponse", value: readFileDescriptorResponse($r, $r.nestedEnd()) };
+        messageResponse = { $case: "fileDescriptorResponse", value: readFileDescriptorResponse($r, $r.nestedEnd((messageResponse as { $case: string } | undefined)?.$case === "fileDescriptorResponse")) };
         break;
       case 42:
-        messageResponse = { $case: "allExtensionNumbersResponse", value: readExtensionNumberResponse($r, $r.nestedEnd()) };
+        messageResponse = { $case: "allExtensionNumbersResponse", value: readExtensionNumberResponse($r, $r.nestedEnd((messageResponse as { $case: string } | undefined)?.$case === "allExtensionNumbersResponse")) };
         break;
       case 50:
-        messageResponse = { $case: "listServicesResponse", value: readListServiceResponse($r, $r.nestedEnd()) };
+        messageResponse = { $case: "listServicesResponse", value: readListServiceResponse($r, $r.nestedEnd((messageResponse as { $case: string } | undefined)?.$case === "listServicesResponse")) };
         break;
       case 58:
-        messageResponse = { $case: "errorResponse", value: readErrorResponse($r, $r.nestedEnd()) };
+        messageResponse = { $case: "errorResponse", value: readErrorResponse($r, $r.nestedEnd((messageResponse as { $case: string } | undefined)?.$case === "errorResponse")) };
         break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
