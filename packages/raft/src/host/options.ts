@@ -88,7 +88,7 @@ export interface CompactionOptions {
   readonly keepEntries?: number;
   /**
    * The most bytes that the entries of `keepEntries` may take, apart from those that a responding
-   * member needs. @default Infinity
+   * member needs. @default 67_108_864
    */
   readonly keepBytes?: number;
   /**
@@ -200,7 +200,7 @@ export const COMPACTION_OPTIONS = {
   everyBytes: { default: 64 * MIB, check: atLeast(1) },
   everyEntries: { default: 100_000, check: atLeast(1) },
   keepEntries: { default: 5_000, check: atLeast(0) },
-  keepBytes: { default: Infinity, check: atLeast(0, Infinity) },
+  keepBytes: { default: 64 * MIB, check: atLeast(0, Infinity) },
   checkpointEntries: { default: Infinity, check: atLeast(1, Infinity) },
   checkpointBytes: { default: Infinity, check: atLeast(1, Infinity) },
   raiseLimits: {

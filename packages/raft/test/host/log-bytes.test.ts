@@ -71,12 +71,31 @@ test("a member that is connected but has fallen silent does not hold the log", a
 test.each([
   [50, { keepEntries: 50 }],
   [5_000, {}],
-])("without keepBytes, %i entries stay whatever their size", async (count, options) => {
+])("within the default keepBytes, %i entries stay", async (count, options) => {
   world = new HostWorld();
   const compaction = { everyBytes: BY_BYTES.everyBytes, ...options };
   const { leader } = await startWithAbsentMember(compaction, () => new JournalMachine());
   const lengths = (await write(leader, 100)).slice(70);
   expect(Math.min(...lengths)).toBeGreaterThanOrEqual(Math.min(count, 70));
+});
+
+test("by default, a compaction keeps at most 64 MiB", async () => {
+  world = new HostWorld();
+  const machine = {
+    kind: "in-memory",
+    apply: (commands: readonly unknown[]) => commands.map(() => undefined),
+    snapshot: () => [],
+    restore: async () => undefined,
+  } as const;
+  await world.start(1);
+  const options = { compaction: { everyEntries: 10 } };
+  const init = { group: 1, stateMachine: machine, founders: { voters: [1] }, options };
+  const group = await world.settled(world.host(1).openGroup(init));
+  const command = new Uint8Array(250_000);
+  for (let count = 0; count < 300; count++) await world.settled(group.propose(command));
+  await world.run(100);
+  expect(lengthOf(group)).toBeGreaterThanOrEqual(268);
+  expect(lengthOf(group)).toBeLessThanOrEqual(268 + 10);
 });
 
 /** Restarts the members that are up, with other options. */

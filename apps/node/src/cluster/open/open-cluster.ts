@@ -57,7 +57,7 @@ export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
       stateMachine: machine,
       // After epoch 1 the group already exists, and its leader adds this node if necessary.
       ...(setup.map.epoch === 1 && { founders: metaFounders(setup.map) }),
-      options: { compaction: { everyEntries: 10_000, keepEntries: 1_000 } },
+      options: { compaction: { everyEntries: 10_000, keepEntries: 1_000, keepBytes: Infinity } },
     });
     const { random } = setup.data.ports;
     meta = new MetaGroup({ self, map, calls, clock, group, machine, random, host });
