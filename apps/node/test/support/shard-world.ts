@@ -217,7 +217,7 @@ export class ShardWorld {
     node: number,
   ): Promise<void> {
     const changes = [{ operation, node: toNodeId(node) }];
-    await this.settled(leader.group.changeConfig({ transition: "auto", changes }));
+    await this.settled(leader.group.changeConfig({ transition: "auto", changes }, { force: true }));
   }
 
   /** Advances time in steps of one millisecond. */

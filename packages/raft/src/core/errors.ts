@@ -41,6 +41,8 @@ export type ConfigChangeReason =
   | "no-commit-in-term"
   /** A learner to be promoted has not caught up; as a voter it would only hold up commits. */
   | "learner-behind"
+  /** The leader's host is not connected to a majority of the resulting voters. */
+  | "no-majority"
   /** The configuration is not the one the caller expected. */
   | "config-moved"
   /** The configuration is joint already, and must be left first. */

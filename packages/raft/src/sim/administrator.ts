@@ -208,7 +208,7 @@ export class Administrator {
       // The process stalled for so long that another change may have been proposed meanwhile.
       if (!isOurs()) return;
       const change = { transition: "auto", changes } as const;
-      const call = handle.changeConfig(change, { timeoutMs: CALL_TIMEOUT_MS });
+      const call = handle.changeConfig(change, { timeoutMs: CALL_TIMEOUT_MS, force: true });
       call.then(onApplied, () => undefined).then(free, free);
     });
     return true;

@@ -82,7 +82,7 @@ test.each([
 ])("without a majority, %s ends with %s", async (call, code) => {
   const steps = `
     const change = (operation, node) => [{ operation, node }];
-    await group.changeConfig({ transition: "auto", changes: change("add-voter", 2) });
+    await group.changeConfig({ transition: "auto", changes: change("add-voter", 2) }, { force: true });
     isCut = true;
     const changes = change("add-learner", 3);
     console.log(await outcomeOf(${call}));`;
@@ -100,7 +100,7 @@ test.each([
   const steps = `
     const endless = { timeoutMs: Infinity };
     if (${!call.startsWith("second")}) {
-      await group.changeConfig({ transition: "auto", changes: [{ operation: "add-voter", node: 2 }] });
+      await group.changeConfig({ transition: "auto", changes: [{ operation: "add-voter", node: 2 }] }, { force: true });
     }
     isCut = true;
     await new Promise((resolve) => setTimeout(resolve, 100));

@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, test } from "vitest";
 import { parseMemberChanges } from "../../src/core/config-change.js";
+import { toNodeId } from "../../src/core/ids.js";
 import type { RaftGroup } from "../../src/host/raft-group.js";
 import { HostWorld } from "./support/host-world.js";
 import { bytes, JournalMachine } from "./support/journal-machine.js";
@@ -49,6 +50,30 @@ describe("members", () => {
     world.network.isolate(others[0]!, [1, 2, 3, 4]);
     await world.settled(leader.propose(bytes("after")));
     await world.until(() => machines.get(4)!.lines.length === 2);
+  });
+
+  test("a change that leaves no majority connected is refused, unless it is forced", async () => {
+    await start();
+    const leader = await world.leader();
+    await world.settled(leader.propose(bytes("before")));
+    const { id, lastIndex } = leader.status();
+    const [down, up] = [1, 2, 3].filter((other) => other !== id);
+    await world.kill(down!);
+    world.network.tellDown(id, toNodeId(down!));
+    for (const words of ["v9", `r${up}`, `l${up}`, `v9 r${up}`]) {
+      await expect(world.settled(leader.changeConfig(change(words)))).rejects.toMatchObject({
+        code: "RAFT_CONFIG_CHANGE_REFUSED",
+        reason: "no-majority",
+        outcome: "not-applied",
+      });
+    }
+    expect(leader.status().lastIndex).toBe(lastIndex);
+    await world.settled(leader.changeConfig(change("l8")));
+    await world.settled(leader.changeConfig(change(`r${down}`)));
+    const { config } = await world.settled(leader.changeConfig(change("v9")));
+    expect(config.voters).toHaveLength(3);
+    const forced = await world.settled(leader.changeConfig(change("v10"), { force: true }));
+    expect(forced.config.voters).toHaveLength(4);
   });
 
   test("a member still knows an applied membership change after a power cut", async () => {
@@ -177,6 +202,7 @@ describe("a group that was removed from a host", () => {
       await world.start(id);
       await world.open(id, new JournalMachine());
     }
+    await world.run(10); // The new hosts connect.
     await world.settled(leader.changeConfig(change("v4 v5 v6 r1 r2 r3")));
     await world.until(() => world.host(4).group(1)!.status().config.voters.length === 3);
     await world.until(() => world.host(4).group(1)!.leader! > 3);

@@ -123,7 +123,10 @@ class Chaos {
     const back = learners.includes(node) ? "add-voter" : "add-learner";
     const away = others ? "remove" : "add-learner";
     const changes = [{ operation: isVoter ? away : back, node }] as const;
-    const change = group.changeConfig({ transition: "auto", changes }, { timeoutMs: 3000 });
+    const change = group.changeConfig(
+      { transition: "auto", changes },
+      { timeoutMs: 3000, force: true },
+    );
     this.#waiting.push(change.catch(() => undefined));
   }
 

@@ -41,7 +41,7 @@ async function changeReplicas(
     const { timeoutMs } = scope;
     await group.changeConfig(
       { transition: "auto", changes },
-      { timeoutMs, ifChangedAt: changedAt },
+      { timeoutMs, ifChangedAt: changedAt, force: true },
     );
   } catch (error) {
     throw refusal(error) ?? toShardError(error, group.leader);

@@ -81,7 +81,7 @@ export class MetaReconciler {
     if (changes === undefined) return false;
     await group.changeConfig(
       { transition: "auto", changes },
-      { ...CALL, ifChangedAt: config.changedAt },
+      { ...CALL, ifChangedAt: config.changedAt, force: true },
     );
     logger.info({ changes }, "the members of the meta group have changed");
     return true;

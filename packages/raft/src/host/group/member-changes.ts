@@ -5,9 +5,9 @@
  */
 
 import { sleep } from "@titan/platform";
-import type { ConfigOperation } from "../../core/config-change.js";
+import type { ConfigChange, ConfigOperation } from "../../core/config-change.js";
 import { type ConfigChangeReason, isRaftError, RaftError } from "../../core/errors.js";
-import type { NodeId } from "../../core/ids.js";
+import { type NodeId, toNodeId } from "../../core/ids.js";
 import { isMember } from "../../core/membership.js";
 import { isRaftHostError, RaftHostError } from "../errors.js";
 import type { HostedGroup } from "./hosted-group.js";
@@ -154,6 +154,29 @@ export class MemberChanger {
     const message = `node ${this.#node} was not ${verb} within timeoutMs (${this.#timeoutMs}): ${why}`;
     return new RaftHostError({ code: "RAFT_HOST_TIMEOUT", message });
   }
+}
+
+/**
+ * Refuses a change of voters after which the leader could not commit, and so not undo it either.
+ * @throws RaftError `RAFT_CONFIG_CHANGE_REFUSED`
+ */
+export function assertMajorityAfter(group: HostedGroup, { changes }: ConfigChange): void {
+  // The proposal itself is refused in these cases.
+  if (group.refusal !== undefined || group.core.role !== "leader") return;
+  const before = new Set(group.config.voters);
+  const after = new Set(before);
+  for (const { operation, node } of changes) {
+    if (node === 0 || operation === "update") continue;
+    if (operation === "add-voter") after.add(toNodeId(node));
+    else after.delete(toNodeId(node));
+  }
+  if (after.symmetricDifference(before).size === 0) return;
+  const why = whyNoMajority(group.host, [...after]);
+  if (why === undefined) return;
+  const message =
+    `configuration change refused: no-majority; the leader could not commit after it, because ${why}. ` +
+    "Use addMember() or removeMember(), which wait for the members, or pass force: true";
+  throw new RaftError({ code: "RAFT_CONFIG_CHANGE_REFUSED", reason: "no-majority", message });
 }
 
 function isTransient(error: unknown): error is Error {

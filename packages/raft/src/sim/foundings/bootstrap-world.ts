@@ -130,7 +130,9 @@ export class BootstrapWorld {
     const call = { isOver: false };
     const ask = (): void => {
       if (call.isOver) return;
-      for (const member of members) this.#asLeader(member, (group) => group.changeConfig(change));
+      for (const member of members) {
+        this.#asLeader(member, (group) => group.changeConfig(change, { force: true }));
+      }
       loop.afterMs(CALL_TIMEOUT_MS, ask);
     };
     ask();
