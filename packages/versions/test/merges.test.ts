@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { type ChangeOptions, LWW, ORMap, ORSet } from "../src/index.js";
+import { type ChangeOptions, LWW, ORMap, ORSet, PNCounter } from "../src/index.js";
 import type { Merge } from "../src/merges/tag.js";
 import { checkProperty } from "./check-property.js";
 
@@ -111,6 +111,22 @@ test("a register keeps the later of two concurrent values", () => {
     ORMap.set(undefined, "k", 1, at(35)),
   );
   expect([ORMap.get(map, "k"), ORMap.entries(map)]).toEqual([2, [["k", 2]]]);
+});
+
+test("a map refuses to pick one of concurrent sets, maps or counters without a merge", () => {
+  const both = <V>(a: V, b: V) =>
+    ORMap.merge(ORMap.set(undefined, "k", a, at(35)), ORMap.set(undefined, "k", b, at(36)));
+  const sets = both(ORSet.add(undefined, "a"), ORSet.add(undefined, "b"));
+  const maps = both(ORMap.set(undefined, "a", 1), ORMap.set(undefined, "b", 1));
+  const counters = both(PNCounter.add(undefined, 1), PNCounter.add(undefined, 2));
+  for (const map of [sets, maps, counters] as ORMap<unknown>[]) {
+    expect(() => ORMap.get(map, "k")).toThrow(/pass their merge/);
+    expect(() => ORMap.entries(map)).toThrow(TypeError);
+  }
+  expect(PNCounter.value(ORMap.get(counters, "k", PNCounter.merge))).toBe(3);
+  expect(ORSet.values(ORMap.get(sets, "k", (_, later) => later))).toEqual(["b"]);
+  const post = (id: number) => ({ id, shares: [] });
+  expect(ORMap.get(both(post(1), post(2)), "k")).toEqual(post(2));
 });
 
 test("a merge removes a set element that both sides contain if each side removed the other's addition", () => {

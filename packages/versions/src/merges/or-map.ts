@@ -40,8 +40,20 @@ function valuesOf<V>(map: ORMap<V> | undefined, key: string): V[] {
   return stateOf(mapOf(map)).items.flatMap(([, entry]) => (matches(entry) ? [entry[1]] : []));
 }
 
-function latest<V>(_earlier: V, later: V): V {
-  return later;
+/** Whether a value has the form of a set, a map or a counter. */
+function isMergeable(value: unknown): boolean {
+  const fields = Object(value) as Record<string, unknown>;
+  const lists = "shares" in fields ? ["shares"] : ["items", "removed"];
+  const hasLists = lists.every((name) => Array.isArray(fields[name]));
+  return hasLists && Object.keys(fields).length === lists.length;
+}
+
+function latest<V>(earlier: V, later: V): V {
+  if (!isMergeable(earlier) || !isMergeable(later)) return later;
+  throw new TypeError(
+    "a key has concurrent sets, maps or counters, and the latest lacks the changes of the others; " +
+      "pass their merge, as in ORMap.get(map, key, ORSet.merge), or (_, later) => later",
+  );
 }
 
 /** Functions on maps. They never modify their arguments, and treat `undefined` as empty. */
@@ -62,7 +74,10 @@ export const ORMap = {
 
   has: <V>(map: ORMap<V> | undefined, key: string): boolean => valuesOf(map, key).length > 0,
 
-  /** The value of `key`. `merge` combines concurrent values; by default the latest is returned. */
+  /**
+   * The value of `key`. `merge` combines concurrent values; by default the latest is returned.
+   * @throws TypeError for concurrent sets, maps or counters without `merge`
+   */
   get: <V>(map: ORMap<V> | undefined, key: string, merge: Merge<V> = latest): V | undefined => {
     checkFunction("merge", merge);
     const values = valuesOf(map, key);
