@@ -20,6 +20,8 @@ type CliErrorCode =
   | "OUTPUT"
   /** An unexpected error occurred. Report this as a bug. */
   | "UNFORESEEN"
+  /** An import has stored all its keys, but slow writes may have delayed the expiry of some. */
+  | "EXPIRY_LATE"
   /** The lock was not acquired in time. */
   | "LOCK_NOT_FREE"
   /** The lock was lost while the command was running. */
@@ -233,6 +235,9 @@ function adviceOf(
   if (metadata["layer"] === "tls" || message.includes("run titan init")) return undefined;
   if (message.includes("--max-hint-bytes")) {
     return "Start the nodes that `titan members` shows as down, so that their hints are delivered.";
+  }
+  if (reason === "NEEDS_CONSENSUS" && command === "batch") {
+    return "Nothing was stored. Add --non-atomic to apply the operations separately.";
   }
   if (reason !== undefined && reason in ADVICE_BY_REASON) return ADVICE_BY_REASON[reason];
   if (code === "CLIENT_TIMEOUT") {

@@ -14,7 +14,6 @@ test("batch stores pairs across shards, and the last value of a key wins", async
 
 test.each([
   ["x 1 y", "key 'y' has no value"],
-  ["x 1 --atomic --non-atomic", "cannot be used with"],
   ["x.ndjson y.ndjson", "reads one file"],
 ])("batch %s stores nothing", async (words, message) => {
   const { code, stderr } = await run(`batch ${words}`);
@@ -24,16 +23,16 @@ test.each([
 });
 
 test("an atomic batch spans shards", async () => {
-  expect(await run("batch e 1 f 2 g 3 --atomic")).toMatchObject({ code: 0, stderr: "" });
+  expect(await run("batch e 1 f 2 g 3")).toMatchObject({ code: 0, stderr: "" });
   expect(await server.client().getMany(["e", "f", "g"])).toEqual(["1", "2", "3"]);
 });
 
-test("pairs that cannot be atomic are stored with a warning, or refused with --atomic", async () => {
+test("pairs that cannot be atomic are refused without --non-atomic", async () => {
   await server.client().admin.createKeyspace("loose", { quorum: {} });
-  expect((await run("batch a 1 b 2 --atomic --keyspace loose")).code).toBe(1);
+  const refused = { code: 1, stderr: expect.stringContaining("Add --non-atomic") };
+  expect(await run("batch a 1 b 2 --keyspace loose")).toMatchObject(refused);
   expect((await run("mget a b --non-atomic --keyspace loose")).stdout).toBe("");
-  const warned = { code: 0, stderr: expect.stringContaining("stored separately") };
-  expect(await run("batch a 1 b 2 --keyspace loose")).toMatchObject(warned);
+  expect((await run("batch a 1 b 2 --non-atomic --keyspace loose")).code).toBe(0);
   expect((await run("mget a b --non-atomic --keyspace loose")).stdout).toBe("a\t1\nb\t2\n");
   expect((await run("mget a b --keyspace loose")).stderr).toContain("quorum keyspace");
 });

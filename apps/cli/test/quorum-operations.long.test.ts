@@ -34,7 +34,9 @@ test("a cluster without quorum keyspaces reports nothing about them", async () =
 
 test("export and import keep siblings, and a repeated import adds none", async () => {
   for (const name of ["carts", "copy"]) await run(`keyspace create ${name} --quorum`);
-  expect(await run("batch a tea b 2 gone 3 --keyspace carts --consistency all")).toMatchObject({
+  expect(
+    await run("batch a tea b 2 gone 3 --non-atomic --keyspace carts --consistency all"),
+  ).toMatchObject({
     code: 0,
   });
   await client.quorum("carts").put("a", "milk", { context: "", ttlMs: 3_600_000 });

@@ -4,11 +4,9 @@ import { Buffer } from "node:buffer";
 import type { BatchOperation, QuorumOptions } from "@titan/client";
 import { type ImportEntry, type ImportOptions, InputError } from "@titan/kv-common/import";
 import { createEntryReader } from "@titan/kv-common/import-reader";
-import { Option } from "commander";
 import { decodeArgument } from "../encoding.js";
 import { UsageError } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
-import { isClientError } from "../failure.js";
 import { parseTxn } from "../input/operations.js";
 import { readChunks, readText } from "../input/read.js";
 import { checkEntry, hasRecordOptions, withRecordOptions } from "../input/record-options.js";
@@ -33,7 +31,6 @@ const MAX_BATCH_BYTES = 256 * 1024 * 1024;
 const MAX_BATCH_OPERATIONS = 1_000_000;
 
 interface BatchFlags extends ImportOptions, QuorumOptions {
-  readonly atomic?: true;
   readonly nonAtomic?: true;
 }
 
@@ -44,17 +41,14 @@ interface BatchRecord {
 
 export function registerBatch(program: CliCommand): void {
   const usage = program.isShell ? "<file|pairs>" : "[file|pairs] [options]";
-  const atomicHelp = "fail if pairs cannot be stored atomically";
   const command = withWriteLevels(program.define("batch", usage, "apply several puts and deletes"))
     .description(
       "Applies puts and deletes from a file atomically, on any shards. Given two or more " +
-        "arguments, it stores them as key-value pairs. Where pairs cannot be stored atomically, " +
-        "as in a quorum keyspace, it stores them separately and warns.",
+        "arguments, it stores them as key-value pairs. A quorum keyspace needs --non-atomic.",
     )
     .fileArgument()
     .argument("[pairs...]", "instead of a file: KEY VALUE [KEY VALUE ...]")
-    .option("--non-atomic", "apply each shard's part separately, which is faster")
-    .addOption(new Option("--atomic", atomicHelp).conflicts("nonAtomic"));
+    .option("--non-atomic", "apply each shard's part separately, which is faster");
   withBypass(withRecordOptions(command))
     .addHelpText("after", BATCH_HELP)
     .run(async (context, first: string | undefined, rest: string[], flags: BatchFlags) => {
@@ -67,20 +61,8 @@ export function registerBatch(program: CliCommand): void {
         ? putsOf([first, ...rest], context)
         : await readOperations(first ?? "-", flags, context);
       await refuseOwned(context, flags, operations);
-      const apply = (allowNonAtomic: boolean): Promise<unknown> =>
-        noting(
-          context,
-          operations,
-          client.batch(operations, { ...call, ...toLevels(flags), allowNonAtomic }),
-        );
-      try {
-        await apply(flags.nonAtomic === true);
-      } catch (error) {
-        const isRefused = isClientError(error) && error.reason === "NEEDS_CONSENSUS";
-        if (!isRefused || !hasPairs || flags.atomic) throw error;
-        await apply(true);
-        await print.warn("the pairs could not be stored atomically, and were stored separately");
-      }
+      const options = { ...call, ...toLevels(flags), allowNonAtomic: flags.nonAtomic === true };
+      await noting(context, operations, client.batch(operations, options));
       const json = { applied: true, operations: operations.length };
       await print.done(`Applied ${counted(operations.length, "operation")}`, json);
     });
@@ -105,8 +87,9 @@ The file has any format that 'titan import' reads, but an object of keys needs -
 A field or column "type" names the operation, unless you pass --value-field or --whole-record:
   {"type":"put","key":"user:1","value":"Ada","ttlMs":60000}
   {"type":"delete","key":"user:2"}
-Keys and values that are not text are {"base64":"…"} or {"hex":"…"}. If a record is invalid, it is reported
-and nothing is sent. A put may have "expiresAtMs"; it is skipped if that has passed.
+Keys and values that are not text are {"base64":"…"} or {"hex":"…"}. Other JSON values, including null, are
+stored as JSON. If a record is invalid or a put has no value, it is reported and nothing is sent. A put may
+have "expiresAtMs"; it is skipped if that has passed.
 `;
 
 function nameOf({ key }: BatchOperation<Uint8Array>): string {
