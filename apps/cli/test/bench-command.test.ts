@@ -169,6 +169,20 @@ describe("the keys that bench writes", () => {
     expect(await keysOf(client)).toEqual([...kept, ...OTHERS]);
   });
 
+  test.each(["put=1", "delete=1"])(
+    "must not exist under --prefix with %s, without --overwrite",
+    async (mix) => {
+      const client = await shared();
+      await client.seed("user/key-0000000000", "mine");
+      const words = [...OPEN, "--prefix", "user/", "--keys", "1", "--mix", mix];
+      const { code, stderr } = await bench(words, { client });
+      expect([code, stderr]).toEqual([2, expect.stringContaining("--overwrite")]);
+      expect(String(await client.storedValue("user/key-0000000000"))).toBe("mine");
+      expect((await bench([...words, "--overwrite"], { client })).code).toBe(0);
+      expect(await keysOf(client)).toEqual(OTHERS);
+    },
+  );
+
   test("start with --prefix, and are in the given keyspace", async () => {
     const client = testClient();
     await client.other.admin.createKeyspace("jobs");

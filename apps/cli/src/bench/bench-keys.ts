@@ -15,11 +15,25 @@ export function benchKey(prefix: Uint8Array, number: number): Uint8Array {
   return Buffer.concat([prefix, Buffer.from(`key-${String(number).padStart(10, "0")}`)]);
 }
 
+type Call = { readonly timeoutMs: number; readonly signal?: AbortSignal };
+
+/** Lists the stored keys that have a benchmark's form. */
+export async function* storedBenchKeys(
+  client: Pick<ByteClient, "scan">,
+  prefix: Uint8Array,
+  call: Call,
+): AsyncGenerator<Uint8Array> {
+  const range = { prefix: Buffer.concat([prefix, Buffer.from("key-")]) };
+  for await (const { key } of client.scan({ ...range, keysOnly: true, ...call })) {
+    if (FORM.test(Buffer.from(key.subarray(prefix.length)).toString("latin1"))) yield key;
+  }
+}
+
 /** @throws the client's errors, and may leave some keys then */
 export async function removeBenchKeys(
   client: Pick<ByteClient, "scan" | "batch">,
   prefix: Uint8Array,
-  call: { readonly timeoutMs: number; readonly signal?: AbortSignal },
+  call: Call,
 ): Promise<void> {
   let keys: Uint8Array[] = [];
   const remove = async (): Promise<void> => {
@@ -27,8 +41,7 @@ export async function removeBenchKeys(
     keys = [];
     if (operations.length > 0) await client.batch(operations, { ...call, allowNonAtomic: true });
   };
-  for await (const { key } of client.scan({ prefix, keysOnly: true, ...call })) {
-    if (!FORM.test(Buffer.from(key.subarray(prefix.length)).toString("latin1"))) continue;
+  for await (const key of storedBenchKeys(client, prefix, call)) {
     keys.push(key);
     if (keys.length === KEYS_PER_BATCH) await remove();
   }

@@ -2,7 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import { type BenchPlan, type BenchResult, type Load, runBench } from "../bench/bench.js";
-import { benchKey, MAX_BENCH_KEYS, removeBenchKeys } from "../bench/bench-keys.js";
+import { benchKey, MAX_BENCH_KEYS, removeBenchKeys, storedBenchKeys } from "../bench/bench-keys.js";
 import { DEFAULT_MIX, type Mix, parseMix } from "../bench/mix.js";
 import { planText, resultText } from "../bench/result-text.js";
 import { checkKey, decodeArgument } from "../encoding.js";
@@ -26,6 +26,7 @@ interface BenchFlags extends BypassFlags {
   readonly distribution: "uniform" | "zipf";
   readonly prefix?: string;
   readonly keep?: true;
+  readonly overwrite?: true;
 }
 
 const DEFAULTS = {
@@ -78,6 +79,10 @@ export function registerBench(program: CliCommand): void {
     )
     .option("--prefix <prefix>", `prefix of the benchmark's keys (default: ${DEFAULTS.prefix})`)
     .option("--keep", "keep the keys after the run")
+    .option(
+      "--overwrite",
+      "with --prefix: replace and remove existing keys of the benchmark's form",
+    )
     .examples(HELP)
     .plan((flags: BenchFlags) => {
       const load = toLoad(flags);
@@ -118,6 +123,7 @@ async function bench(context: CommandContext, plan: BenchPlan, flags: BenchFlags
   if (plan.mix.has("put") || plan.mix.has("delete")) {
     const writes = [{ key: benchKey(plan.prefix, 0) }];
     await refuseOwned(context, flags, writes);
+    if (!flags.overwrite) await refuseExisting(plan.prefix, context);
     await noteWrites(context, writes);
   }
   await print.hint(planText(plan));
@@ -132,6 +138,18 @@ async function bench(context: CommandContext, plan: BenchPlan, flags: BenchFlags
   if (result.isInterrupted) return EXIT.interrupted;
   const hasErrors = result.operations.some(({ errors }) => Object.keys(errors).length > 0);
   return hasErrors || result.unanswered > 0 ? EXIT.failed : cleanUpCode;
+}
+
+/** Only the default prefix shows that existing keys are those of an earlier run. */
+async function refuseExisting(prefix: Uint8Array, context: CommandContext): Promise<void> {
+  const { client, call, print } = context;
+  if (Buffer.from(DEFAULTS.prefix).equals(prefix)) return;
+  for await (const key of storedBenchKeys(client, prefix, call)) {
+    throw new UsageError(
+      `the benchmark would replace or remove existing keys such as ${print.quoted(key)}; ` +
+        "choose another --prefix, or add --overwrite if they are from an earlier run",
+    );
+  }
 }
 
 function resultJson({ plan, operations, ...totals }: BenchResult): object {
@@ -151,7 +169,7 @@ async function cleanUp(prefix: Uint8Array, context: CommandContext): Promise<Exi
   } catch (error) {
     const failure = failureOf(error, endpoints);
     const text = `Not all keys of the benchmark under ${print.quoted(prefix)} were removed`;
-    const advice = "The next run with this --prefix removes them.";
+    const advice = "The next run with this --prefix and --overwrite removes them.";
     const explained = { ...failure, message: `${text}: ${failure.message}`, advice };
     await print.failure(print.isJson ? failure : explained);
     return failure.exitCode === EXIT.interrupted ? EXIT.interrupted : EXIT.failed;
@@ -161,7 +179,8 @@ async function cleanUp(prefix: Uint8Array, context: CommandContext): Promise<Exi
 const HELP = `
 Latencies are in milliseconds, cover successful calls only, and are accurate to 1% (p99.9: one call in a
 thousand took longer). Keys are <prefix>key-0000000000 and so on; all keys of this form are
-removed at the end, unless nothing was written. A get of an unwritten key finds nothing; to fill the
+removed at the end, unless nothing was written. If another prefix than the default has such keys already,
+a run that writes is refused without --overwrite. A get of an unwritten key finds nothing; to fill the
 store first, see the examples. Ctrl-C prints the results so far and removes the keys; a second
 Ctrl-C skips the removal.
 
