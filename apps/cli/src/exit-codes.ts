@@ -1,6 +1,6 @@
 /** The exit codes are public API: scripts test them. */
 export const EXIT = Object.freeze({
-  /** Success, including when the output is closed early, as in `titan scan | head -1`. */
+  /** Success. A reader may end a listing early, as in `titan scan | head -1`; an export or a backup then fails. */
   ok: 0,
   /** The server rejected the request, a `bench` call failed, or an unexpected error occurred. */
   failed: 1,
@@ -8,9 +8,9 @@ export const EXIT = Object.freeze({
   usage: 2,
   /** The key, collection, record, queue, job or dead letter does not exist. */
   notFound: 3,
-  /** No server was reachable or responded in time. A write was not applied. */
+  /** No server was reachable or responded in time, and the write was not applied. A command of many writes says how far it came. */
   unavailable: 4,
-  /** The outcome of the write is unknown. Check before retrying. */
+  /** The outcome of the write is unknown, since a lost request and a lost response look the same. Check before retrying. */
   unknown: 5,
   /** `cas`, `txn`, `records put`: a condition was not met. */
   conditionNotMet: 6,

@@ -69,7 +69,7 @@ describe.runIf(hasNamespaces)("beyond loopback", { timeout: 300_000 }, () => {
     const second = "--endpoint 10.0.0.2:7420";
     await expect
       .poll(() => titan(`${second} ${AS_ROOT} init --wait 1s`), { timeout: 120_000 })
-      .toEqual(ending(4, /in time; missing: n3 at 10\.0\.0\.3:7420 \(it does not respond\)\n/));
+      .toEqual(ending(5, /in time; missing: n3 at 10\.0\.0\.3:7420 \(it does not respond\)\n/));
     node(3, `--peers ${PEERS} ${SECURED}`);
     for (const token of ["", " --token-file other.token"]) {
       const refusal = await titan(`${second} --tls-ca-file certs/ca.crt${token} init`);

@@ -1,4 +1,4 @@
-/** The children of the command of `titan lock` end with the lock, unless the command exits by itself. */
+/** The children of the command of `titan lock` end with the lock, or keep it held. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
@@ -90,11 +90,29 @@ describe.runIf(process.platform === "linux")("lock", { timeout: 120_000 }, () =>
     expect([await exit, running()]).toEqual([143, []]);
   });
 
-  test("leaves child processes running when the command exits by itself", async () => {
+  test("after the command has exited, waits for its children, except detached ones", async () => {
     const { service, nohup, plain, orphan } = CHILDREN;
     const { titan, exit, running, pids } = await start("done", [service, nohup, plain, orphan]);
+    let notes = "";
+    titan.stderr?.on("data", (chunk: Buffer) => (notes += chunk));
     titan.stdin?.end("7\n");
-    expect([await exit, running()]).toEqual([7, pids]);
+    await vi.waitUntil(() => notes.includes("the lock is held until"), WAIT);
+    expect((await runTitan(["lock", "done", "--no-wait", "--", "true"], server)).code).toBe(121);
+    for (const pid of pids.slice(2)) process.kill(pid, "SIGKILL");
+    expect([await exit, running()]).toEqual([7, pids.slice(0, 2)]);
+  });
+
+  test.each([
+    ["SIGINT", 130],
+    ["SIGTERM", 143],
+  ] as const)("terminates the children that it waits for after %s", async (signal, code) => {
+    const { titan, exit, running } = await start(`late-${signal}`, [CHILDREN.orphan]);
+    const waiting = once(titan.stderr!, "data");
+    titan.stdin?.end("0\n");
+    await waiting;
+    titan.kill(signal);
+    expect([await exit, running()]).toEqual([code, []]);
+    expect((await runTitan(["get", `late-${signal}`], server)).code).toBe(3);
   });
 
   test.each(["SIGKILL", "SIGHUP"] as const)(

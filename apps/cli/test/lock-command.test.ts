@@ -130,36 +130,38 @@ describe("lock", () => {
     expect(system.signal).toBeUndefined();
   });
 
-  test("holds the lock briefly for children that outlive the command, and then only warns", async () => {
+  test("holds the lock until the children that outlive the command have exited", async () => {
     const { system, release, ended } = await locking(["k", "--", "cmd"]);
     system.pids.push(2);
     system.end({ code: 3 });
-    await system.advance(1_999);
+    for (let step = 0; step < 5; step += 1) await system.advance(2_000);
     expect(release).not.toHaveBeenCalled();
-    await system.advance(1);
-    expect(system.kills).toEqual([]);
+    system.pids = [];
+    await system.advance(500);
     const { code, stderr } = await ended;
-    expect(code).toBe(3);
-    expect(stderr).toContain("left processes running (2), which continue without the lock");
+    expect([code, system.kills]).toEqual([3, []]);
+    expect(stderr.match(/running \(2\); the lock is held until they exit/g)).toHaveLength(1);
   });
 
-  test.each(["a signal", "the loss of the lock"])(
-    "leaves child processes running if %s follows the command's exit",
-    async (event) => {
-      const { system, lose, ended } = await locking(["k", "--", "cmd"]);
-      system.pids.push(2);
-      system.end({ code: 0 });
-      await system.advance(100);
-      if (event === "a signal") system.signal?.("SIGINT");
-      else await lose();
-      await system.advance(100);
-      expect(system.kills).not.toContain("SIGTERM");
-      expect(await ended).toMatchObject({
-        code: 0,
-        stderr: expect.stringContaining("running (2)"),
-      });
-    },
-  );
+  test.each([
+    ["SIGTERM", 143],
+    ["Ctrl-C", 130],
+    ["the loss of the lock", 122],
+  ])("ends those children after %s, and exits with %i", async (event, code) => {
+    const { system, release, lose, ended } = await locking(["k", "--", "cmd"]);
+    system.pids.push(2);
+    system.end({ code: 0 });
+    await system.advance(100);
+    if (event === "SIGTERM") system.signal?.("SIGTERM");
+    else if (event === "Ctrl-C") system.press();
+    else await lose();
+    await system.advance(0);
+    expect(system.kills).toEqual(["SIGTERM"]);
+    expect(release).not.toHaveBeenCalled();
+    system.pids = [];
+    await system.advance(100);
+    expect((await ended).code).toBe(code);
+  });
 
   test("holds the lock while it ends the children of a command that was killed", async () => {
     const { system, release, ended } = await locking(["k", "--", "cmd"]);
@@ -347,7 +349,7 @@ describe("lock does not run the command", () => {
     expect([code, system.started]).toEqual([4, []]);
   });
 
-  test("when a server does not respond, and exits with 4 rather than the code for a held lock", async () => {
+  test("when a server does not respond, and exits with 5 rather than the code for a held lock", async () => {
     const system = new FakeSystem();
     const client = testClient();
     const message = "the lock was not free within 5000 ms";
@@ -356,7 +358,7 @@ describe("lock does not run the command", () => {
     );
     const words = ["lock", "k", "--ttl", "30s", "--", "cmd"];
     const { code, stderr } = await titan(words, { client, ports: system.ports });
-    expect([code, system.started]).toEqual([4, []]);
+    expect([code, system.started]).toEqual([5, []]);
     expect(stderr).toContain(
       "no server answered within 5s (127.0.0.1:7420); if the lock was acquired, it expires in 30s\n",
     );

@@ -15,8 +15,10 @@ const POLL_MS = 100;
 const MAX_CALL_MS = 3_000;
 
 const HELP = `
-Nodes on loopback need no init. Do not run it for nodes whose data is merely missing: mount that data.
-Exits with 4 if --wait runs out, and names the nodes that are missing.
+Nodes on loopback need no init. A node without its data is identical to a new one, so running this
+command states that the cluster is new; if data is merely missing, mount it instead.
+If --wait runs out, it names the missing nodes, and exits with 4, or with 5 once it has asked a node to
+create the cluster. It can be repeated.
 
 Examples:
   titan init --endpoint 10.0.0.1:7420 --tls-ca-file certs/ca.crt --token-file root.token
@@ -186,6 +188,6 @@ function timedOut(clusterId: string | undefined, missing: string, hasAsked: bool
         ? "Start every endpoint, and every node of --peers with the same list; then run titan init again. A node with --join only joins."
         : "`titan doctor` shows why.",
     outcome: hasAsked ? "unknown" : "not-applied",
-    exitCode: EXIT.unavailable,
+    exitCode: hasAsked ? EXIT.unknown : EXIT.unavailable,
   });
 }

@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { constants } from "node:os";
-import type { Lock, Outcome } from "@titan/client";
+import type { ClientError, Lock, Outcome } from "@titan/client";
 import { CommandFailure, UsageError } from "../errors.js";
 import { EXIT, type ExitCode, toChildExitCode } from "../exit-codes.js";
 import { type Failure, failureOf, isClientError } from "../failure.js";
@@ -10,15 +10,18 @@ import { formatDuration } from "../output/format.js";
 import { jsonBytes } from "../output/json.js";
 import { toKey } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
-import type { LeaseTerm, RunningProcess } from "../ports.js";
+import type { LeaseTerm, PassedSignal, RunningProcess } from "../ports.js";
 import { DAY_MS, parseDuration } from "../quantities.js";
-import { endProcesses, KILL_SHARE, type KillAll, untilNone } from "../system/end-processes.js";
+import { sleep } from "../system/clock.js";
+import { endProcesses, KILL_SHARE, type KillAll } from "../system/end-processes.js";
 import { type BypassFlags, noteWrites, refuseOwned, withBypass } from "./collection-writes.js";
 
 const DEFAULT_TTL_MS = 10_000;
 const MIN_TTL_MS = 1_000;
-/** How long the lock is kept for processes that outlive the command, such as a `tee` of its output. */
-const LINGER_MS = 2_000;
+/** Processes that outlive the command, such as a `tee` of its output, are named after this time. */
+const QUIET_MS = 2_000;
+/** The pauses between searches for those processes, before and after that time. */
+const POLL_MS = { quiet: 100, later: 500 };
 /** An internal method of the SDK's locks. The SDK is bundled, so it always has it. */
 const LEASE_TERM: unique symbol = Symbol.for("titan.leaseTerm");
 
@@ -40,8 +43,8 @@ export function registerLock(program: CliCommand): void {
     ),
   )
     .description(
-      "Acquires the lock on a key, runs a command, and releases the lock. Do not store " +
-        "a value under that key. The lock is renewed while the command runs.",
+      "Acquires the lock on a key, runs a command, and releases the lock. The lock is renewed " +
+        "while the command runs. It is the key's value, so another write to the key ends it.",
     )
     .argument("<key>", "the lock's key")
     .argument("<command>", "the command to run")
@@ -103,7 +106,7 @@ async function acquire(
   const free = await client.tryLock(key, { ...call, ttlMs }).catch((error: unknown) => {
     call.signal.throwIfAborted();
     // Replace the client's timeout message, which would wrongly say that the lock is held.
-    throw isTimeout(error) ? noAnswer(call.timeoutMs, ttlMs, endpoints) : error;
+    throw isTimeout(error) ? noAnswer(error.outcome, call.timeoutMs, ttlMs, endpoints) : error;
   });
   if (free !== undefined) return free;
   if (wait === false) throw notFree("another client holds the lock", "not-applied");
@@ -116,7 +119,7 @@ async function acquire(
 }
 
 /** The end of a wait aborts the call that is in flight, so an abort counts as a timeout here. */
-function isTimeout(error: unknown): boolean {
+function isTimeout(error: unknown): error is ClientError {
   return isClientError(error) && ["CLIENT_TIMEOUT", "CLIENT_ABORTED"].includes(error.code);
 }
 
@@ -128,24 +131,27 @@ async function supervise(
   start: () => RunningProcess,
   lost: AbortSignal,
   lease: LeaseTerm,
-  { ports, print }: CommandContext,
+  context: CommandContext,
 ): Promise<ExitCode> {
+  const { ports, print } = context;
   let isSignalled = false;
-  const stopPassing = ports.onSignal((signal) => {
+  let stopListening = ports.onSignal((signal) => {
     isSignalled = true;
     running.kill(signal);
   });
   const running = start();
   try {
     const end = await Promise.race([running.ended, lost.aborted || once(lost, "abort")]);
-    const isInterrupted = (): boolean => lost.aborted || isSignalled;
-    if (typeof end === "object" && "code" in end && !isInterrupted()) {
-      // A command that ends by itself may have started a service on purpose.
-      running.stopWatchdog();
-      const lingering = () => (isInterrupted() ? [] : running.killAll(0, true));
-      await untilNone(lingering, ports.clock, LINGER_MS);
-      await warnOfRemaining(running, print);
-      return toChildExitCode(end.code);
+    /** The signal that has ended the wait for the command's children. */
+    let lateSignal: PassedSignal | undefined;
+    if (typeof end === "object" && "code" in end && !lost.aborted && !isSignalled) {
+      // Background processes ignore a terminal's Ctrl-C, so from now on it interrupts this one.
+      const terminated = new AbortController();
+      stopListening();
+      stopListening = ports.onSignal(() => terminated.abort(), "SIGTERM");
+      const signal = AbortSignal.any([lost, terminated.signal, context.call.signal]);
+      if (await untilChildrenExit(running, signal, context)) return toChildExitCode(end.code);
+      lateSignal = terminated.signal.aborted ? "SIGTERM" : "SIGINT";
     }
     const isLost = lost.aborted;
     const killAll: KillAll = (signal) => running.killAll(signal, false);
@@ -155,44 +161,66 @@ async function supervise(
       await print.warn(`these processes could not be terminated: ${survivors.join(", ")}`);
     }
     if (isLost) throw lockLost(lost.reason);
+    if (lateSignal !== undefined) return toChildExitCode(128 + constants.signals[lateSignal]);
     // Shells report a command that a signal has ended as 128 plus the signal's number.
     return toChildExitCode(
       "signal" in result ? 128 + constants.signals[result.signal] : result.code,
     );
   } finally {
     running.stopWatchdog();
-    stopPassing();
+    stopListening();
   }
 }
 
-async function warnOfRemaining(
+/**
+ * Waits for the processes that the command has left running, except those that it has detached on
+ * purpose.
+ * @returns false if `signal` has ended the wait
+ */
+async function untilChildrenExit(
   running: RunningProcess,
-  print: CommandContext["print"],
-): Promise<void> {
-  const attached = running.killAll(0, true);
-  const detached = running.killAll(0, false).filter((pid) => !attached.includes(pid));
-  if (attached.length > 0) {
-    await print.warn(
-      `the command left processes running (${attached.join(", ")}), which continue without the lock; ` +
-        "if they need it, wait for them in the command",
-    );
+  signal: AbortSignal,
+  { ports: { clock }, print }: CommandContext,
+): Promise<boolean> {
+  const quietUntilMs = clock.monotonicMs() + QUIET_MS;
+  let isQuiet = true;
+  for (let pids = running.killAll(0, true); pids.length > 0; pids = running.killAll(0, true)) {
+    if (isQuiet && clock.monotonicMs() >= quietUntilMs) {
+      isQuiet = false;
+      const text =
+        `the command has left processes running (${pids.join(", ")}); the lock is held until ` +
+        "they exit. Start a service that does not need it with setsid";
+      // A stalled output must not delay the end of the processes if the lock is lost.
+      void print.aside(text, { waitingFor: pids });
+    }
+    await sleep(clock, isQuiet ? POLL_MS.quiet : POLL_MS.later, signal).catch(() => {});
+    if (signal.aborted) return false;
   }
+  running.stopWatchdog();
+  const detached = running.killAll(0, false);
   if (detached.length > 0) {
     await print.warn(
       "the command left processes that have their own session or ignore SIGHUP, as after " +
         `setsid or nohup (${detached.join(", ")}), which keep running without the lock`,
     );
   }
+  return true;
 }
 
-function noAnswer(timeoutMs: number, ttlMs: number, endpoints: readonly string[]): CommandFailure {
+function noAnswer(
+  outcome: Outcome,
+  timeoutMs: number,
+  ttlMs: number,
+  endpoints: readonly string[],
+): CommandFailure {
   const within = `no server answered within ${formatDuration(timeoutMs)}`;
-  const end = `if the lock was acquired, it expires in ${formatDuration(ttlMs)}`;
-  return new CommandFailure(`${within} (${endpoints.join(", ")}); ${end}`, {
+  const isUnknown = outcome === "unknown";
+  const end = isUnknown ? `; if the lock was acquired, it expires in ${formatDuration(ttlMs)}` : "";
+  return new CommandFailure(`${within} (${endpoints.join(", ")})${end}`, {
     code: "CLIENT_TIMEOUT",
     advice: "The command was not run. Try again, or allow more time with --timeout 30s.",
-    outcome: "unknown",
-    exitCode: EXIT.unavailable,
+    outcome,
+    exitCode: isUnknown ? EXIT.unknown : EXIT.unavailable,
   });
 }
 
@@ -216,8 +244,8 @@ function lockLost(reason: unknown): CommandFailure {
 
 const HELP = `
 The command receives TITAN_LOCK_KEY, the key as given here, and TITAN_LOCK_TOKEN, a fencing token that increases
-with each holder, so that other services can reject requests with an older token. SIGINT and
-SIGTERM are forwarded to the command, and then the lock is released.
+with each holder. No lock can stop a request that is already on its way, so let other services reject
+those with an older token. SIGINT and SIGTERM are forwarded to the command, and then the lock is released.
 
 Exits with the command's exit code, or 128 plus the signal number. Other exit codes:
   121  the lock was not acquired in time; the command was not run
@@ -227,8 +255,9 @@ Exits with the command's exit code, or 128 plus the signal number. Other exit co
   127  the command was not found
 
 After a signal or the loss of the lock, the command's child processes are terminated too, even if titan
-is killed or suspended. If the command exits by itself, they keep running, and titan prints a warning.
-It first holds the lock for up to 2s, unless they were detached with setsid or, on Linux, nohup.
+is killed or suspended. If the command exits by itself, the lock is held until they have exited, except
+those that it has detached with setsid or, on Linux, nohup. On Windows, titan finds child processes only
+while the command runs, so wait for them in the command.
 
 Examples:
   titan lock jobs/report -- ./report.sh --daily
