@@ -1,13 +1,14 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Writable } from "node:stream";
 import { describe, expect, test } from "vitest";
 import { titan } from "./rig.js";
 import { testClient } from "./test-client.js";
 
 /** Runs lines piped into `titan`. */
-function script(lines: readonly string[], client = testClient()) {
-  return titan([], { client, stdin: lines.join("\n") });
+function script(lines: readonly string[], client = testClient(), words: string[] = []) {
+  return titan(words, { client, stdin: lines.join("\n") });
 }
 
 describe("the shell's commands", () => {
@@ -39,7 +40,7 @@ describe("the shell's commands", () => {
       'PUT a "hello,  world"',
       "PUT b 'say \"hi\"'",
       'PUT c "line\\nbreak\\xff"',
-      "PUT d two\\ words",
+      "PUT d 'two words'",
       'PUT e ""',
       "PUT -- --k -v",
       "PUT dash -",
@@ -64,7 +65,7 @@ describe("the shell's commands", () => {
   test("PUT takes the rest of a plain line as the value, and refuses one that is ambiguous", async () => {
     const { client } = await script(["PUT plain hello  wide   world  "]);
     expect((await client.storedValue("plain"))?.toString()).toBe("hello  wide   world");
-    for (const line of ['PUT k hello "wide" world', "PUT k a b --ttl 5s", "PUT k a\\ b c"]) {
+    for (const line of ['PUT k hello "wide" world', "PUT k a b --ttl 5s"]) {
       const { code, stderr, client } = await script([line]);
       expect(code).toBe(2);
       expect(stderr).toContain("quote text with spaces");
@@ -97,7 +98,7 @@ describe("the shell's commands", () => {
   });
 
   test("BATCH without a file does not consume the following lines", async () => {
-    const { stderr, client } = await script(["BATCH", "PUT k v"]);
+    const { stderr, client } = await script(["BATCH", "PUT k v"], testClient(), ["--keep-going"]);
     expect(stderr).toContain("line 1: the shell reads standard input itself; name a file");
     expect((await client.stored()).size).toBe(1);
   });
@@ -120,8 +121,38 @@ describe("the shell's commands", () => {
 });
 
 describe("a script", () => {
-  test("names the line of an error, continues, and ends with the first code that is not 0", async () => {
-    const { code, stdout, stderr } = await script(["GET none", "PUT onlykey", "FROB", "PUT k v"]);
+  test.each([
+    ["PUT copy", 2],
+    ["CAS old x --if-absent", 6],
+    ["PUT copy v --keyspace missing", 1],
+  ])("goes on after a missing key, but stops at %s", async (line, expected) => {
+    const lines = ["GET none", "PUT old v", line, "DELETE old"];
+    const { code, stderr, client } = await script(lines);
+    expect([code, String(await client.storedValue("old"))]).toEqual([expected, "v"]);
+    expect(stderr).toContain("stopped at line 3; --keep-going");
+    await script(lines, client, ["--compat", "titan-kv"]);
+    expect(await client.storedValue("old")).toBeUndefined();
+  });
+
+  test("fails if a closed output keeps its later lines from running", async () => {
+    const closed = Object.assign(new Error("EPIPE"), { code: "EPIPE" });
+    const stdout = new Writable({ write: (_chunk, _encoding, done) => done(closed) });
+    const { code, client } = await titan([], { stdin: "PUT a 1\nPUT b 2\n", ports: { stdout } });
+    expect([code, await client.storedValue("b")]).toEqual([1, undefined]);
+  });
+
+  test.each(['PUT k {"a":1}', "PUT k C:\\dir", 'PUT k "a"b', 'CAS k ["a"] --if-absent'])(
+    "%s is refused, because its quotes or backslashes would be dropped",
+    async (line) => {
+      const { code, stderr, client } = await script([line]);
+      expect([code, (await client.stored()).size]).toEqual([2, 0]);
+      expect(stderr).toContain("quote the whole word");
+    },
+  );
+
+  test("with --keep-going, names the line of an error, continues, and ends with the first code that is not 0", async () => {
+    const lines = ["GET none", "PUT onlykey", "FROB", "PUT k v"];
+    const { code, stdout, stderr } = await script(lines, testClient(), ["--keep-going"]);
     expect(code).toBe(3);
     expect(stdout).toBe("Key 'none' not found\nOK: Stored key 'k'\n");
     expect(stderr).toContain("Error: line 2: the value is missing");
@@ -134,7 +165,7 @@ describe("a script", () => {
     async (line) => {
       const { code, stderr, client } = await script([line]);
       expect(code).toBe(2);
-      expect(stderr).toMatch(/line 1: .*(column \d+|lone backslash)/);
+      expect(stderr).toMatch(/line 1: .*column \d+/);
       expect((await client.stored()).size).toBe(0);
     },
   );

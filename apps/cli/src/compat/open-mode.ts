@@ -45,7 +45,8 @@ export function openMode(
   const endpoints = env["TITAN_ENDPOINTS"] ? initial.endpoints : [endpoint];
   let command: string | undefined;
   return {
-    base: { ...initial, endpoints, keyspace },
+    // Only titan-kv has a shell of its own, whose scripts expect every line to run.
+    base: { ...initial, endpoints, keyspace, keepsGoing: mode === "titan-kv" },
     parse: (parseTitan) => {
       const { flags, rest } = readFlags(mode, words, env);
       [command] = rest;

@@ -15,6 +15,8 @@ export interface Settings extends OutputSettings {
   readonly credentials: Environment;
   /** Is `undefined` for the default keyspace. */
   readonly keyspace: string | undefined;
+  /** Whether piped input of the shell continues after a failure. */
+  readonly keepsGoing: boolean;
   /** The global options that were given, such as `--timeout`. */
   readonly givenFlags: readonly string[];
 }
@@ -33,6 +35,7 @@ export function initialSettings(env: Environment): Settings {
     keyspace: undefined,
     color: undefined,
     encodings: { key: "utf8", value: "utf8" },
+    keepsGoing: false,
     givenFlags: [],
   };
 }
@@ -46,6 +49,7 @@ interface Flags {
   readonly json?: true;
   readonly keyspace?: string;
   readonly color?: boolean;
+  readonly keepGoing?: true;
   readonly hex?: true;
   readonly base64?: true;
   readonly keyEncoding?: Encoding;
@@ -84,6 +88,7 @@ export function declareRunSettings(program: Command): void {
       "--compat <mode>",
       "accept the flags of titan-kv, kvstore or distkv, and use its keyspace (default: $TITAN_COMPAT)",
     )
+    .option("--keep-going", "piped input of the shell: continue after a line has failed")
     .option("--color", "colour the output even if it is not a terminal")
     .option("--no-color", "do not colour the output (as NO_COLOR=1 does)");
   declareCredentials(program);
@@ -115,6 +120,7 @@ export function applyFlags(base: Settings, program: Command): Settings {
       key: flags.keyEncoding ?? both ?? base.encodings.key,
       value: flags.valueEncoding ?? both ?? base.encodings.value,
     },
+    keepsGoing: flags.keepGoing ?? base.keepsGoing,
     givenFlags: [...base.givenFlags, ...given.map((option) => `--${option.name()}`)],
   };
 }

@@ -82,6 +82,7 @@ function nameOf(command: Command): string {
 /** Whether a parsed command makes no use of a global option. */
 export function ignoresOption(command: Command, option: string): boolean {
   const name = nameOf(command);
+  if (option === "keep-going") return true;
   if (name === "batch" && command.args.length > 1) return false;
   const hasStore = command.getOptionValue("store") !== undefined;
   if (hasStore && option !== "timeout" && (option === "keyspace" || CONNECTION_OPTION.test(option)))

@@ -34,7 +34,7 @@ export function parseShellLine(line: string, base: Settings): ShellLine {
 
 /**
  * `PUT key several plain words` stores the rest of the line, with its blanks. If the line has a
- * quote, a backslash or an option, the usual quoting rules apply instead.
+ * quote or an option, the usual quoting rules apply instead.
  */
 function withWholeValue(line: string, tokens: readonly Token[]): readonly Token[] {
   const [verb, key, first, ...more] = tokens;

@@ -1,4 +1,5 @@
 /** The shell reads lines from a person or a pipe, and runs them all over one connection. */
+import { StoppedMidway } from "../errors.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
 import { linesOf } from "../input/lines.js";
 import { readChunks } from "../input/read.js";
@@ -9,8 +10,8 @@ import { parseShellLine, type ShellLine } from "./parse-line.js";
 import { runTerminal } from "./terminal.js";
 
 /**
- * These exit codes stop a script, because its later lines would fail in the same way, or depend on a
- * write that may not have been applied.
+ * These exit codes stop a script even with `--keep-going`, because its later lines would fail in the
+ * same way, or depend on a write that may not have been applied.
  */
 const ENDS_SCRIPT: readonly ExitCode[] = [EXIT.unavailable, EXIT.unknown, EXIT.interrupted];
 
@@ -64,19 +65,32 @@ export class Shell {
     return EXIT.ok;
   }
 
-  /** Runs the lines of a pipe or a file, without prompts. Returns the first exit code that is not 0. */
+  /**
+   * Runs the lines of a pipe or a file, without prompts, up to the first failure other than a missing
+   * key. Returns the exit code of that failure, or else the first that is not 0.
+   */
   async runScript(signal: AbortSignal): Promise<ExitCode> {
+    const { keepsGoing } = this.settings;
     let first: ExitCode = EXIT.ok;
     try {
       for await (const line of linesOf(readChunks(this.ports, "-", signal))) {
         const exitCode = await this.run(line.text, signal, `line ${line.number}: `);
         first ||= exitCode;
-        if (this.isOver || ENDS_SCRIPT.includes(exitCode)) break;
+        if (ENDS_SCRIPT.includes(exitCode)) return keepsGoing ? first : exitCode;
+        if (!keepsGoing && exitCode !== EXIT.ok && exitCode !== EXIT.notFound) {
+          const text = `stopped at line ${line.number}; --keep-going continues after such a failure`;
+          await this.#runner.warn(text, this.settings);
+          return exitCode;
+        }
+        if (this.isOver) break;
       }
-      return first;
     } catch (error) {
-      return this.#runner.fail(error, this.settings);
+      if (this.#runner.canPrint) return this.#runner.fail(error, this.settings);
     }
+    if (this.#hasQuit || this.#runner.canPrint) return first;
+    // The output is broken, so later lines were not run, and they may be writes.
+    const soFar = { text: "", counts: {}, outcome: "unknown", needsWholeOutput: true } as const;
+    return this.#runner.fail(new StoppedMidway(signal.reason, soFar), this.settings);
   }
 
   say(text: string): Promise<ExitCode> {

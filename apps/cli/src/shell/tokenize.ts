@@ -1,12 +1,13 @@
 /**
- * Splits a line of the shell into words, by the quoting rules that people know from `sh`.
+ * Splits a line of the shell into words. It follows `sh`, but refuses the quotes and backslashes that
+ * `sh` would drop from a word such as `{"a":1}` or `C:\dir`.
  *
- *     PUT  user:1  "Ada \"the\" first"  'as is: \n'  two\ words  "\xff"
+ *     PUT  user:1  "Ada \"the\" first"  'as is: \n'  "\xff"
  *
- * - Words are separated by blanks, which are spaces and tabs. Quotes may begin and end inside a word: `a"b c"d` is one word.
+ * - Words are separated by blanks, which are spaces and tabs. Quotes enclose a whole word, or the value of `--option=`.
  * - Single quotes: everything up to the next single quote, as it is.
  * - Double quotes: `\\ \" \' \n \r \t \0 \xNN` (a byte) `\u{H…}` (a character); any other backslash is refused.
- * - Outside quotes: a backslash takes the next character as it is.
+ * - Outside quotes, a backslash is refused.
  * - A line whose first character is `#` is a comment. There are no variables and no globs.
  */
 
@@ -23,6 +24,7 @@ export interface Token {
 }
 
 const BLANK = /[ \t]/;
+const OPTION_NAME = /^--[a-z][a-z0-9-]*=$/;
 const SIMPLE_ESCAPES: Readonly<Record<string, string>> = {
   "\\": "\\",
   '"': '"',
@@ -33,7 +35,7 @@ const SIMPLE_ESCAPES: Readonly<Record<string, string>> = {
   0: "\0",
 };
 
-/** @throws UsageError for a quote that is never closed, or an escape that means nothing */
+/** @throws UsageError for a misplaced quote or backslash, or an escape that means nothing */
 export function tokenize(line: string): Token[] {
   const tokens: Token[] = [];
   if (line.trimStart().startsWith("#")) return tokens;
@@ -42,6 +44,12 @@ export function tokenize(line: string): Token[] {
     let text = "";
     while (at < line.length && !BLANK.test(line.charAt(at))) {
       const part = readPart(line, at);
+      if (`'"`.includes(line.charAt(at))) {
+        const isAtStart = at === start || OPTION_NAME.test(text);
+        const isAtEnd = part.end === line.length || BLANK.test(line.charAt(part.end));
+        if (!isAtStart || !isAtEnd)
+          throw misplaced("quote within a word", isAtStart ? part.end - 1 : at);
+      }
       text += part.text;
       at = part.end;
     }
@@ -59,11 +67,16 @@ function readPart(line: string, at: number): Part {
     case '"':
       return readDoubleQuoted(line, at);
     case "\\":
-      if (at + 1 === line.length) throw new UsageError("the line ends in a lone backslash");
-      return { text: line.charAt(at + 1), end: at + 2 };
+      throw misplaced("backslash outside quotes", at);
     default:
       return { text: line.charAt(at), end: at + 1 };
   }
+}
+
+function misplaced(what: string, at: number): UsageError {
+  return new UsageError(
+    `column ${at + 1}: a ${what} would not be kept; quote the whole word, as in '{"a":1}', 'C:\\dir' or "it's"`,
+  );
 }
 
 function neverClosed(quote: string, at: number): UsageError {
