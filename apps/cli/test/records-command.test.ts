@@ -251,3 +251,19 @@ describe("with --store", () => {
       });
   });
 });
+
+test.each([
+  ['put users {"id":4,"email":"dan@example.com"}', ""],
+  ['patch users 1 {"email":"ada@example.org"}', ""],
+  ["import users", lines(ADA)],
+])("records %s needs --normalized if a schema converts a unique value", async (line, stdin) => {
+  const { client, run } = await onCluster();
+  const definition = JSON.parse(String(await client.storedValue("users#definition")));
+  const indexes = definition.indexes.map((index: object) => ({ ...index, derived: true }));
+  await client.seed("users#definition", JSON.stringify({ ...definition, indexes }));
+  const before = await client.stored();
+  const { code, stderr } = await run(line, stdin);
+  expect([code, stderr]).toEqual([2, expect.stringContaining("--normalized")]);
+  expect(await client.stored()).toEqual(before);
+  expect((await run(`${line} --normalized`, stdin)).code).toBe(0);
+});

@@ -18,6 +18,14 @@ export interface CollectionDefinition {
   }[];
 }
 
+export interface StoredOptions extends CallOptions {
+  /**
+   * States that each record to be stored has its unique values as the program's schema would store
+   * them. Without it, no record is stored in a collection with a unique index that is `derived`.
+   */
+  readonly normalized?: boolean | undefined;
+}
+
 /** As a collection's `Query`, with values in their stored form. */
 export interface StoredQuery extends CallOptions {
   readonly prefix?: readonly (Scalar | null)[] | undefined;

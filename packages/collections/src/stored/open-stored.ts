@@ -6,13 +6,7 @@
  * (see `records/context/markers.ts`). The *reader* declares every stored index and accepts any
  * migrations, since showing a record as it is stored harms nothing.
  */
-import {
-  CALL_OPTIONS,
-  type CallOptions,
-  isSameJson,
-  type KeyValueStore,
-  SKIP_DEFAULT_TTL,
-} from "@titan/kv-common";
+import { CALL_OPTIONS, isSameJson, type KeyValueStore, SKIP_DEFAULT_TTL } from "@titan/kv-common";
 import { checkOptions, isRecord } from "@titan/platform";
 import { createCollection } from "../collection.js";
 import { DefinitionParser, type StoredDefinition } from "../format/definition.js";
@@ -30,7 +24,13 @@ import type { Context } from "../records/context/context.js";
 import { DefaultTtlCheck } from "../records/context/default-ttl-check.js";
 import { seenDefaults } from "../records/context/generated-defaults.js";
 import { KeyLimit } from "../records/context/key-limit.js";
-import type { CollectionDefinition, StoredCollection, StoredReader, StoredRecord } from "./api.js";
+import type {
+  CollectionDefinition,
+  StoredCollection,
+  StoredOptions,
+  StoredReader,
+  StoredRecord,
+} from "./api.js";
 import { Trial } from "./trial.js";
 import { parseQuery } from "./typed-values.js";
 
@@ -50,13 +50,14 @@ type Writes = Pick<
 export async function openStoredCollection(
   db: Database,
   name: string,
-  options?: CallOptions,
+  options?: StoredOptions,
 ): Promise<StoredCollection | undefined> {
   checkTarget(db, name, "openStoredCollection()");
-  checkOptions(options, CALL_OPTIONS, "openStoredCollection()");
+  checkOptions(options, { ...CALL_OPTIONS, normalized: true }, "openStoredCollection()");
+  const { normalized, ...opening } = options ?? {};
   const asText = { values: "string", keys: "string", [SKIP_DEFAULT_TTL]: true } as const;
   const store = (db as KeyValueStore<unknown>).view(asText);
-  const entry = await store.getEntry(new Layout(name, "").definitionKey, options);
+  const entry = await store.getEntry(new Layout(name, "").definitionKey, opening);
   if (entry === undefined) return undefined;
   const key = dataOf(entry.value)?.["key"];
   // Without a valid key the definition is damaged, which parsing it reports.
@@ -86,7 +87,7 @@ export async function openStoredCollection(
         maxAttempts: 1,
       }),
     startTrial: (memory) => new Trial(writer, memory),
-    ...writesOf(writer, writeRefusal),
+    ...writesOf(writer, writeRefusal, normalized === true),
     parseQuery: (query, call) => parseQuery(reader, query, call),
     parseKey: async (text, call) =>
       (await parseQuery(reader, { equals: [text] }, call)).prefix?.[0] as string | number,
@@ -134,12 +135,20 @@ function readsOf(records: Records<unknown>): StoredReader {
   };
 }
 
-function writesOf(context: Context, refusal: string | undefined): Writes {
+function writesOf(context: Context, refusal: string | undefined, isNormalized: boolean): Writes {
   const { layout, codec, definitions } = context;
   const records = createCollection(context) as Plain;
   const writable = (): Plain => {
     if (refusal === undefined) return records;
     throw new CollectionError("COLLECTION_DEFINITION_CHANGED", refusal);
+  };
+  /** Two forms of one value would pass a unique index, and collide when the program converts them. */
+  const storable = (): Plain => {
+    const target = writable();
+    const index = definitions.last?.stored.indexes.find(({ unique, derived }) => unique && derived);
+    if (index === undefined || isNormalized) return target;
+    const message = `the schema of ${layout.name} converts or computes the values of the unique index ${index.name}, so only the program can rule out a duplicate; write through the program, or state that these values are as the schema would store them, with titan records --normalized or the option normalized`;
+    throw new CollectionError("COLLECTION_NOT_INDEXABLE", message, { index: index.name });
   };
   /**
    * A record must not claim to have had migrations. One that was read from a collection does so under
@@ -152,16 +161,16 @@ function writesOf(context: Context, refusal: string | undefined): Writes {
   };
   return {
     check(record) {
-      writable();
+      storable();
       const { id, data } = codec.encode(plain(record));
       for (const index of definitions.last?.indexes ?? []) index.entriesOfVersion(data, id, 0);
       return keyOf(id) as string | number;
     },
-    put: async (record, call) => writable().put(plain(record), call),
-    insert: async (record, call) => writable().insert(plain(record), call),
-    putMany: async (many, call) => writable().putMany(many.map(plain), call),
-    insertMany: async (many, call) => writable().insertMany(many.map(plain), call),
-    patch: async (key, fields, call) => writable().patch(key, fields, call),
+    put: async (record, call) => storable().put(plain(record), call),
+    insert: async (record, call) => storable().insert(plain(record), call),
+    putMany: async (many, call) => storable().putMany(many.map(plain), call),
+    insertMany: async (many, call) => storable().insertMany(many.map(plain), call),
+    patch: async (key, fields, call) => storable().patch(key, fields, call),
     delete: async (key, call) => writable().delete(key, call),
     async replace(key, seen, next, call) {
       if (next !== REMOVE) layout.idIn(plain(next));
@@ -174,7 +183,7 @@ function writesOf(context: Context, refusal: string | undefined): Writes {
         const hidden = Object.getOwnPropertySymbols(old).map((one) => [one, Reflect.get(old, one)]);
         return { ...(next as StoredRecord), ...Object.fromEntries(hidden) };
       };
-      const current = await writable().update(key, change, call);
+      const current = await (next === REMOVE ? writable() : storable()).update(key, change, call);
       return { applied, current };
     },
   };

@@ -119,7 +119,7 @@ test.each(Object.keys(BACKENDS))(
         const db = view("string");
         const old = await openProgram(db, isDeriving, false);
         let program = old;
-        const tool = (await openStoredCollection(db, "users"))!;
+        const tool = (await openStoredCollection(db, "users", { normalized: true }))!;
         const run = async ({
           kind,
           record,

@@ -145,6 +145,37 @@ describe.each(Object.keys(BACKENDS))("on the %s", (backend) => {
     expect(await newer.verify()).toMatchObject({ problemCount: 0 });
   });
 
+  test("if a schema converts a unique value, records are stored only with `normalized`", async () => {
+    const { db, dump } = await openStore(backend);
+    const schema = z.object({ id: z.number(), email: z.string().toLowerCase() });
+    const program = await openCollection(db, "users", {
+      schema,
+      key: "id",
+      indexes: { email: indexes.email },
+    });
+    const ada = await program.put({ id: 1, email: ADA.email });
+    const tool = (await openStoredCollection(db, "users"))!;
+    const twin = { id: 2, email: "Ada@example.com" };
+    const before = await dump();
+    for (const write of [
+      () => tool.put(twin),
+      () => tool.insert(twin),
+      () => tool.putMany([twin]),
+      () => tool.insertMany([twin]),
+      () => tool.patch(1, { email: twin.email }),
+      () => tool.replace(1, ada, { ...twin, id: 1 }),
+    ])
+      await expect(write()).rejects.toMatchObject({
+        code: "COLLECTION_NOT_INDEXABLE",
+        index: "email",
+      });
+    expect(await dump()).toEqual(before);
+    const stating = (await openStoredCollection(db, "users", { normalized: true }))!;
+    await stating.put({ id: 2, email: BOB.email });
+    expect(await tool.replace(1, ada, REMOVE)).toMatchObject({ applied: true });
+    expect(await tool.delete(2)).toBe(true);
+  });
+
   test("the program later adds its defaults and derived values", async () => {
     const { db } = await openStore(backend);
     const schema = z

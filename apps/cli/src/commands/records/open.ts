@@ -25,6 +25,7 @@ export interface RecordFlags extends StoreFlags, ImportOptions, CellOptions {
   readonly snapshot: boolean;
   readonly dryRun?: true;
   readonly replace?: true;
+  readonly normalized?: true;
 }
 
 export interface RecordContext extends CommandContext {
@@ -40,14 +41,21 @@ const USAGE_CODES: readonly string[] = ["COLLECTION_NOT_INDEXABLE", "COLLECTION_
 
 export async function withCollection(
   context: CommandContext,
-  { name, flags, access }: { name: string; flags: StoreFlags; access: Access },
+  {
+    name,
+    flags,
+    access,
+  }: { name: string; flags: StoreFlags & Pick<RecordFlags, "normalized">; access: Access },
   use: (collection: StoredCollection) => Ending,
 ): Ending {
   const { call, print } = context;
   const { isCollectionError, openStoredCollection } = await import("./library.js");
   try {
     return await withDatabase(context, flags, access, async (db) => {
-      const collection = await openStoredCollection(db, name, call);
+      const collection = await openStoredCollection(db, name, {
+        ...call,
+        normalized: flags.normalized,
+      });
       if (collection !== undefined) return use(collection);
       const advice = `check its {tag} and ${flags.store === undefined ? "--keyspace" : "--store"}`;
       const text = `Collection '${name}' not found; ${advice}. 'titan records' lists the collections`;

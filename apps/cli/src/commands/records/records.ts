@@ -37,14 +37,14 @@ const ACTIONS: Readonly<Record<string, Syntax>> = {
   put: {
     usage: "<json>",
     count: [0, 1],
-    options: ["file", "ifAbsent"],
+    options: ["file", "ifAbsent", "normalized"],
     writes: true,
     run: putRecord,
   },
   patch: {
     usage: "<key> <json>",
     count: [1, 2],
-    options: ["file", "remove"],
+    options: ["file", "remove", "normalized"],
     writes: true,
     run: patchRecord,
   },
@@ -58,7 +58,7 @@ const ACTIONS: Readonly<Record<string, Syntax>> = {
   import: {
     usage: "[file]",
     count: [0, 1],
-    options: [...FILE, "types", "decimal", "dryRun", "replace"],
+    options: [...FILE, "types", "decimal", "dryRun", "replace", "normalized"],
     writes: true,
     run: importRecords,
   },
@@ -75,8 +75,9 @@ export function registerRecords(program: CliCommand): void {
       "read and change the records of collections",
     )
     .description(
-      "Works on collections by their stored definitions, and keeps their indexes right. It has no " +
-        "schema. Exits with 3 if the collection or the record does not exist.",
+      "Works on collections by their stored definitions, and keeps their indexes right. A schema " +
+        "is code in your program, so no tool can apply it. Exits with 3 if the collection or the " +
+        "record does not exist.",
     )
     .choiceArgument(
       "[action]",
@@ -101,6 +102,10 @@ export function registerRecords(program: CliCommand): void {
       "--remove <field>",
       "patch: remove a field; repeatable",
       (name, earlier: string[] | undefined) => [...(earlier ?? []), name],
+    )
+    .option(
+      "--normalized",
+      "put, patch, import: state that unique values are as the schema would store them",
     )
     .option("--ignore-missing", "delete: succeed even if the record does not exist")
     .option("-o, --output <path>", "export: write to this file, which appears only when complete")
