@@ -2,6 +2,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { Interceptor } from "@titan/client";
+import { createTestServer } from "@titan/client/testing";
+import { VirtualClock } from "@titan/platform/testing";
 import { afterAll, expect, test, vi } from "vitest";
 import { THREE } from "./cluster-of-three.js";
 import { titan } from "./rig.js";
@@ -12,6 +15,7 @@ afterAll(() => rmSync(scratch, { recursive: true }));
 
 const FIRST = '{"key":"app/first","value":"1"}\n';
 const RECORD = '{"key":"users#r#s:ada","value":"old"}\n';
+const APPLY = ["--default-ttl", "apply"];
 
 async function expectRefusal(client: TestClient, line: string, message: RegExp, flags: string[]) {
   const path = join(scratch, "input.ndjson");
@@ -79,7 +83,10 @@ test("only plain keys take the keyspace's default TTL, and every key keeps its o
     { key: "word#definition", value: "plain" },
   ];
   const stdin = FIRST + RECORD + more.map((entry) => JSON.stringify(entry)).join("\n");
-  const { code, stderr } = await titan(["import", "--bypass-collections"], { client, stdin });
+  const { code, stderr } = await titan(["import", "--bypass-collections", ...APPLY], {
+    client,
+    stdin,
+  });
   expect(code, stderr).toBe(0);
   const stored = [...(await client.stored()).values()];
   expect(Object.fromEntries(stored.map(({ key, ttlMs }) => [String(key), ttlMs]))).toStrictEqual({
@@ -93,14 +100,56 @@ test("only plain keys take the keyspace's default TTL, and every key keeps its o
   });
 });
 
+test("a permanent key is refused in a keyspace with a default TTL, and stays permanent with skip", async () => {
+  const client = testClient();
+  client.cluster = { ...THREE, featureLevel: 12 };
+  await client.seed("k", "v");
+  await client.alter.keyspace("default", { defaultTtlMs: 600_000 });
+  await expectRefusal(client, "", /line 1: .*--default-ttl skip.*--default-ttl apply/, []);
+  const { stdout: stdin } = await titan(["export"], { client });
+  expect((await titan(["import"], { client, stdin })).code).toBe(2);
+  expect((await titan(["import", "--default-ttl", "skip"], { client, stdin })).code).toBe(0);
+  expect(await client.other.getEntry("k")).toMatchObject({ revision: 2 });
+  expect((await client.other.getEntry("k"))?.ttlMs).toBeUndefined();
+});
+
+test("a quorum keyspace cannot skip its default TTL", async () => {
+  const client = testClient();
+  await client.admin.createKeyspace("carts", { quorum: true, defaultTtlMs: 600_000 });
+  const into = ["--keyspace", "carts"];
+  for (const flags of [into, [...into, "--default-ttl", "skip"]])
+    await expectRefusal(client, "", /line 1: .*pass --default-ttl apply/, flags);
+  expect((await titan(["import", ...into, ...APPLY], { client, stdin: FIRST })).code).toBe(0);
+});
+
+test("an import whose keys may expire late fails, unless that is accepted", async () => {
+  const clock = new VirtualClock();
+  await using server = createTestServer({ clock: "stopped" });
+  const slow: Interceptor = async (_call, next) => {
+    await next();
+    clock.advance(2_000);
+  };
+  const openClient = async () =>
+    server.client({ keys: "bytes", values: "bytes", interceptors: [slow] });
+  const stdin = JSON.stringify({ key: "k", value: "v", expiresAtMs: clock.wallMs() + 600_000 });
+  const run = (flag: string) => titan(["import", flag], { stdin, ports: { clock, openClient } });
+  const { code, stderr } = await run("--json");
+  expect([code, JSON.parse(stderr).error.code]).toEqual([1, "EXPIRY_LATE"]);
+  expect(await run("--accept-loss")).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining("may expire late"),
+  });
+});
+
 test("below feature level 12, a collection's key is refused where it would take a default TTL", async () => {
   const client = testClient();
   client.cluster = THREE;
   await client.alter.keyspace("default", { defaultTtlMs: 600_000 });
-  await expectRefusal(client, RECORD, /line 2: .*default TTL: finish the upgrade/, []);
+  await expectRefusal(client, RECORD, /line 2: .*default TTL: finish the upgrade/, APPLY);
+  await expectRefusal(client, "", /line 1: .*finish the upgrade/, ["--default-ttl", "skip"]);
   expect((await titan(["import"], { client, stdin: RECORD })).code).toBe(2);
   expect((await client.stored()).size).toBe(0);
-  expect((await titan(["import"], { client, stdin: FIRST })).code).toBe(0);
+  expect((await titan(["import", ...APPLY], { client, stdin: FIRST })).code).toBe(0);
 });
 
 test("an import that fails within a collection says how to repeat it", async () => {

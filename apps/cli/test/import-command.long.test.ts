@@ -265,15 +265,18 @@ describe("a failing import", () => {
     });
   });
 
-  test("stops sending and exits with 4 when the server does not respond", async () => {
-    const client = testClient();
-    const down = { code: "CLIENT_UNAVAILABLE", outcome: "not-applied", message: "down" } as const;
-    client.failures.push(...Array.from({ length: 600 }, () => down));
-    const { code, stderr } = await titan(["import"], { client, stdin: linesOf(5_000) });
-    expect(code).toBe(4);
-    expect(stderr).toContain("down (127.0.0.1:7420); nothing was written\n");
-    expect((await client.stored()).size).toBe(0);
-  });
+  test.each([[[]], [["--default-ttl", "apply"]]])(
+    "stops sending and exits with 4 when the server does not respond, with %j",
+    async (flags) => {
+      const client = testClient();
+      const down = { code: "CLIENT_UNAVAILABLE", outcome: "not-applied", message: "down" } as const;
+      client.failures.push(...Array.from({ length: 600 }, () => down));
+      const { code, stderr } = await titan(["import", ...flags], { client, stdin: linesOf(5_000) });
+      expect(code).toBe(4);
+      expect(stderr).toContain("down (127.0.0.1:7420); nothing was written\n");
+      expect((await client.stored()).size).toBe(0);
+    },
+  );
 
   test("reports that the file cannot be read", async () => {
     const { code, stderr } = await titan(["import", join(scratch, "none")]);

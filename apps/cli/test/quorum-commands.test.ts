@@ -1,4 +1,6 @@
+import { createTestServer } from "@titan/client/testing";
 import { expect, test, vi } from "vitest";
+import { THREE } from "./cluster-of-three.js";
 import { titan } from "./rig.js";
 import { testClient } from "./test-client.js";
 
@@ -64,13 +66,42 @@ test.each([
   expect([result.code, result.stderr]).toEqual([code, expect.stringContaining(text)]);
 });
 
-test("import handles siblings without listing keyspaces", async () => {
+test("an import does not resend a quorum write whose response is lost", async () => {
+  await using server = createTestServer();
+  await server.client().admin.createKeyspace("carts", { quorum: true });
+  server.failNext({ method: "put", outcome: "unknown" });
+  const openClient = async () => server.client({ keys: "bytes", values: "bytes" });
+  const stage = { stdin: '{"key":"k","value":"a"}', ports: { openClient } };
+  expect((await titan(["import", "--keyspace", "carts"], stage)).code).toBe(5);
+});
+
+test.each([
+  ["--w 1", "", "all"],
+  ["--r 1", "", "quorum"],
+  ["--sloppy", "", "all"],
+  ["--r 1 --w 3", "", undefined],
+  ["--w 1", " --consistency one", "one"],
+])("a keyspace with %s is exported%s at the level %s", async (settings, flags, level) => {
+  const client = testClient();
+  client.cluster = THREE;
+  const run = (line: string) => titan(line.split(" "), { client });
+  await run(`keyspace create carts --quorum ${settings}`);
+  const view = client.keyspace("carts");
+  vi.spyOn(client, "keyspace").mockReturnValue(
+    Object.assign(view, { status: client.status.bind(client) }),
+  );
+  const scan = vi.spyOn(view, "scan");
+  expect((await run(`export --keyspace carts${flags}`)).code).toBe(0);
+  expect(scan.mock.lastCall?.[0]?.consistency).toBe(level);
+});
+
+test("with --default-ttl apply, import handles siblings without listing keyspaces", async () => {
   const client = testClient();
   await client.admin.createKeyspace("carts", { quorum: true });
   const list = vi.spyOn(client.admin, "listKeyspaces");
   const stdin = '{"key":"k","value":"a"}\n{"key":"k","value":"b","sibling":true}\n';
   const into = (name: string, ...flags: string[]) =>
-    titan(["import", "--keyspace", name, ...flags], { client, stdin });
+    titan(["import", "--keyspace", name, "--default-ttl", "apply", ...flags], { client, stdin });
   expect(await into("carts")).toMatchObject({ code: 0, stderr: "" });
   expect((await client.quorum("carts").get("k")).values).toHaveLength(2);
   expect(await into("carts", "--dry-run")).toMatchObject({ code: 0, stderr: "" });

@@ -1,5 +1,6 @@
 import { Writable } from "node:stream";
 import { createTestServer, type TestServer } from "@titan/client/testing";
+import { openCollection } from "@titan/collections";
 import { expect, test } from "vitest";
 import { titan } from "./rig.js";
 
@@ -32,4 +33,13 @@ test("take fails if the entries that it removed cannot be written", async () => 
   const { code, stderr } = await titan(["take", "job", "--json"], { ports });
   expect(code).toBe(1);
   expect(stderr).toContain('"outcome":"unknown"');
+});
+
+test.each(["export", "records export users"])("%s fails if its output is closed", async (line) => {
+  await using server = createTestServer({ shards: 1 });
+  await (await openCollection(server.client(), "users", { key: "id" })).put({ id: 1 });
+  const closed = Object.assign(new Error("EPIPE"), { code: "EPIPE" });
+  const stdout = new Writable({ write: (_chunk, _encoding, done) => done(closed) });
+  const { code, stderr } = await titan(line.split(" "), { ports: { ...portsOf(server), stdout } });
+  expect([code, stderr]).toEqual([1, expect.stringContaining("the output was closed")]);
 });

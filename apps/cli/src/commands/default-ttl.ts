@@ -1,4 +1,4 @@
-/** Keeps a keyspace's default TTL from the keys of collections and queues. */
+/** Keeps a keyspace's default TTL from imported keys, unless the user has asked for it. */
 
 import type { CallOptions, PutOptions, WriteResult } from "@titan/client";
 import { SKIP_DEFAULT_TTL } from "@titan/kv-common";
@@ -26,43 +26,74 @@ export async function putWithoutTtl(
   return revisions[0] as WriteResult;
 }
 
-/** Handles the entries of an import that belong to a collection or a queue, and have no expiry. */
+export interface DefaultTtlFlags {
+  /** What becomes of a plain entry without an expiry, if the keyspace has a default TTL. */
+  readonly defaultTtl?: "apply" | "skip";
+}
+
+/** Handles the entries of an import that have no expiry. Those of a collection or queue never get one. */
 export class LastingEntries {
   readonly #context: CommandContext;
-  /** Unknown until the first such entry. */
-  #hasDefaultTtl: boolean | undefined;
+  readonly #choice: DefaultTtlFlags["defaultTtl"];
+  /** Unknown until the first entry that needs it. */
+  #keyspace: { readonly hasDefaultTtl: boolean; readonly isQuorum: boolean } | undefined;
+  /** Whether an entry has to skip the default TTL, and the cluster can do so. */
+  #isSkipping = false;
 
-  constructor(context: CommandContext) {
+  constructor(context: CommandContext, { defaultTtl }: DefaultTtlFlags) {
     this.#context = context;
+    this.#choice = defaultTtl;
   }
 
-  /** Call it before the entry is put. @throws InputError if the entry would take the default TTL */
+  /** Call it before the entry is put. @throws InputError if the entry would take the default TTL unasked */
   async check(entry: ImportEntry): Promise<void> {
-    if (this.#hasDefaultTtl !== undefined || entry.ttlMs || entry.expiresAtMs) return;
-    if (!isCollectionKey(entry.key, entry.value)) return;
+    if (this.#keyspace?.hasDefaultTtl === false || entry.ttlMs || entry.expiresAtMs) return;
+    const isOwned = isCollectionKey(entry.key, entry.value);
+    if (!isOwned && this.#choice === "apply") return;
+    this.#keyspace ??= await this.#findKeyspace();
+    const { hasDefaultTtl, isQuorum } = this.#keyspace;
+    if (!hasDefaultTtl) return;
+    const refusal = (advice: string): InputError =>
+      new InputError(
+        `the key has no expiry, but would take the keyspace's default TTL: ${advice}`,
+        entry,
+      );
+    // A quorum write cannot skip it, and no collection or queue opens in such a keyspace.
+    if (isQuorum) {
+      if (this.#choice === "apply") return;
+      throw refusal("pass --default-ttl apply, or import into a quorum keyspace without one");
+    }
+    if (!isOwned && this.#choice === undefined) {
+      throw refusal("pass --default-ttl skip to store such keys for good, or --default-ttl apply");
+    }
+    this.#isSkipping ||= await canSkipDefaultTtl(this.#context);
+    if (this.#isSkipping) return;
+    throw refusal(
+      `finish the upgrade to feature level ${SKIPPING_LEVEL}, or import into a keyspace without one`,
+    );
+  }
+
+  async #findKeyspace(): Promise<{ hasDefaultTtl: boolean; isQuorum: boolean }> {
     const { client, call, settings } = this.#context;
     const name = settings.keyspace || "default";
     const keyspace = (await client.admin.listKeyspaces(call)).find((one) => one.name === name);
-    // No collection or queue opens in a quorum keyspace.
-    const hasDefaultTtl = keyspace?.defaultTtlMs !== undefined && keyspace.quorum === undefined;
-    if (hasDefaultTtl && !(await canSkipDefaultTtl(this.#context))) {
-      throw new InputError(
-        `below feature level ${SKIPPING_LEVEL}, this key of a collection or queue would take the ` +
-          "keyspace's default TTL: finish the upgrade, or import into a keyspace without one",
-        entry,
-      );
-    }
-    this.#hasDefaultTtl = hasDefaultTtl;
+    return {
+      hasDefaultTtl: keyspace?.defaultTtlMs !== undefined,
+      isQuorum: keyspace?.quorum !== undefined,
+    };
   }
 
-  /** Returns a view of the command's client whose `put` skips the default TTL for such entries. */
+  /** Returns a view of the command's client whose `put` skips the default TTL where it has to. */
   client(): ByteClient {
     const { client } = this.#context;
     const put = (key: Uint8Array, value: Uint8Array, options: PutOptions) => {
-      if (!this.#hasDefaultTtl || options.ttlMs || !isCollectionKey(key, value))
-        return client.put(key, value, options);
-      // A batch has neither option. Its write id makes a retry safe.
-      const { ttlMs: _ttlMs, retryUnknown: _retryUnknown, ...call } = options;
+      const skips =
+        this.#isSkipping &&
+        !options.ttlMs &&
+        (this.#choice === "skip" || isCollectionKey(key, value));
+      if (!skips) return client.put(key, value, options);
+      // A batch does not have this option.
+      const { ttlMs: _ttlMs, ...call } = options;
       return putWithoutTtl(client, key, value, call);
     };
     return Object.assign(client.view({}), { put });

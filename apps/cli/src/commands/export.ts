@@ -84,13 +84,14 @@ async function run(
     isSnapshot = wantsSnapshot && (await hasSnapshots(context, range));
     if (isSnapshot) await write(scanSnapshot(context, range, hasDeadlines));
     else {
-      await readAtLevel(context, flags, (levels) =>
+      const hasLevel = (flags.r ?? flags.consistency) !== undefined;
+      await readAtLevel(context, hasLevel ? flags : await completeLevels(context), (levels) =>
         write(scanLatest(context, { ...range, ...levels }, hasDeadlines), levels),
       );
       if (wantsSnapshot)
         await print.warn("the export is not a snapshot, because a quorum keyspace has none");
     }
-    await file?.commit();
+    await (file?.commit() ?? streams.finish());
   } catch (error) {
     const rest = path === undefined ? "the output is incomplete" : `${path} was not written`;
     const cause: unknown = call.signal.aborted ? call.signal.reason : error;
@@ -99,6 +100,7 @@ async function run(
       text: `${keyCount(meter.entries)} had been exported, ${rest}${wayOut}`,
       counts: { exported: meter.entries },
       outcome: "not-applied",
+      needsWholeOutput: true,
     });
   } finally {
     await file?.discard();
@@ -108,6 +110,24 @@ async function run(
   if (path !== undefined) return print.done(`${text}, to ${printable(Buffer.from(path))}`, json);
   // A script gets the lines and nothing else, unless it asks for the summary with --json.
   if (print.isJson || (streams.isErrorTerminal && !isOnTerminal)) await print.summary(text, json);
+}
+
+/** The level at which a read of the keyspace finds every write that its W has acknowledged. */
+async function completeLevels({ client, call, settings }: CommandContext): Promise<ReadLevels> {
+  if (settings.keyspace === undefined) return {};
+  const keyspaces = await client.admin.listKeyspaces(call);
+  const { quorum } = keyspaces.find(({ name }) => name === settings.keyspace) ?? {};
+  if (quorum === undefined) return {};
+  // Hints count towards W, so a write may be on only one of its replicas.
+  if (quorum.sloppy) return { consistency: "all" };
+  if ((quorum.r ?? quorum.w) === undefined) return {};
+  const { cluster } = await client.status(undefined, call);
+  if (cluster === undefined) return { consistency: "all" };
+  const replicas = cluster.replicationFactor;
+  const majority = Math.floor(replicas / 2) + 1;
+  const { r = majority, w = majority } = quorum;
+  if (r + w > replicas) return {};
+  return { consistency: majority + w > replicas ? "quorum" : "all" };
 }
 
 /** @param command is shown in the advice */
@@ -186,9 +206,11 @@ async function* scanLatest(
 
 const HELP = `
 Lines are {"key":"user:1","value":"Ada","ttlMs":60000,"expiresAtMs":1800000000000}; keys and values that are
-not text are {"base64":"…"}, as all are with --base64 or --hex. An export shows one instant or fails, except in a
-quorum keyspace, or with --no-snapshot or a weaker consistency. With -o an existing file is replaced only
-when the new one is complete. --json prints a summary, to standard error when the lines go to standard output.
+not text are {"base64":"…"}, as all are with --base64 or --hex. An export shows one instant or fails,
+unless you pass --no-snapshot or a weaker consistency. The writes of a quorum keyspace have no common order, so it
+has no instant to show; by default, enough replicas are read to find every write that its W has acknowledged.
+With -o an existing file is replaced only when the new one is complete. --json prints a summary, to standard
+error when the lines go to standard output.
 
 Examples:
   titan export -o keys.ndjson

@@ -11,7 +11,8 @@ import {
   SIBLINGS_LOST,
 } from "@titan/kv-common/import";
 import { createEntryReader } from "@titan/kv-common/import-reader";
-import { StoppedMidway } from "../errors.js";
+import { CommandFailure, StoppedMidway } from "../errors.js";
+import { EXIT } from "../exit-codes.js";
 import { isClientError } from "../failure.js";
 import { isRereadable, readChunks } from "../input/read.js";
 import { checkEntry, withRecordOptions } from "../input/record-options.js";
@@ -20,12 +21,12 @@ import { ProgressMeter } from "../output/progress.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { toLevels, withWriteLevels } from "../parse/consistency.js";
 import { withBypass } from "./collection-writes.js";
-import { LastingEntries, putWithoutTtl } from "./default-ttl.js";
+import { type DefaultTtlFlags, LastingEntries, putWithoutTtl } from "./default-ttl.js";
 import { ImportLimits } from "./import-limits.js";
 import { PutWindow } from "./put-window.js";
 import { SiblingLines } from "./sibling-lines.js";
 
-interface ImportFlags extends ImportOptions, QuorumOptions {
+interface ImportFlags extends ImportOptions, QuorumOptions, DefaultTtlFlags {
   readonly dryRun?: true;
 }
 
@@ -51,10 +52,15 @@ export function registerImport(program: CliCommand): void {
   )
     .description(
       "Stores keys and values from a JSON, CSV or TSV file. Other keys are unchanged. Each key " +
-        "is stored separately: a failed import reports which keys were stored, and can be repeated.",
+        "is stored separately, since input of any size cannot be one atomic write. A failed import reports which keys were stored, and can be repeated.",
     )
     .fileArgument()
-    .option("--dry-run", "check the file without storing anything");
+    .option("--dry-run", "check the file without storing anything")
+    .choiceOption(
+      "--default-ttl <choice>",
+      "if the keyspace has one: whether entries without an expiry take it",
+      ["apply", "skip"],
+    );
   withRecordOptions(withBypass(command))
     .addHelpText("after", FORMAT + (program.isShell ? "" : EXAMPLES))
     .run(run);
@@ -116,7 +122,7 @@ async function check(context: CommandContext, pass: Pass): Promise<Counts> {
   const siblings = new SiblingLines(context, flags.acceptLoss === true);
   const chunks = meter.counted(readChunks(ports, file, call.signal));
   const target = { entries: (range: object) => limits.entriesIfReachable(range) };
-  const lasting = new LastingEntries(context);
+  const lasting = new LastingEntries(context, flags);
   const hasLevel = (flags.w ?? flags.consistency) !== undefined;
   let extraValues = 0;
   let expired = 0;
@@ -149,7 +155,7 @@ async function check(context: CommandContext, pass: Pass): Promise<Counts> {
 async function store(context: CommandContext, { file, flags, reader }: Pass): Promise<Counts> {
   const { client, ports, call, print } = context;
   const meter = new ProgressMeter(ports.clock, await ports.sizeOf(file));
-  const lasting = new LastingEntries(context);
+  const lasting = new LastingEntries(context, flags);
   const acceptLoss = flags.acceptLoss === true;
   const options = { ...call, ...toLevels(flags) };
   using window = new PutWindow(lasting.client(), options, ports.clock, acceptLoss);
@@ -185,17 +191,24 @@ async function store(context: CommandContext, { file, flags, reader }: Pass): Pr
     await window.settled();
   } catch (error) {
     await window.settled();
-    // If nothing was written, report the error alone, without a summary of the progress.
-    if (!call.signal.aborted && !window.hasFailed && window.applied === 0) throw error;
+    // If nothing was written, report a fault of the input alone, without a summary of the progress.
+    const isUntouched = !call.signal.aborted && !window.hasFailed && window.applied === 0;
+    if (isUntouched && !isClientError(error)) throw error;
     throw stopped(call.signal.aborted ? call.signal.reason : error, window, lastLine, reader);
-  } finally {
-    if (window.late > 0) {
-      await print.warn(
-        `${keyCount(window.late)} may expire late; repeat the import to correct this`,
-      );
-    }
   }
   if (window.hasFailed) throw stopped(call.signal.reason, window, lastLine, reader);
+  if (window.late > 0) {
+    const late = `${keyCount(window.late)} may expire late, because writes were slow or failed`;
+    if (!acceptLoss) {
+      throw new CommandFailure(`all keys were stored, but ${late}`, {
+        code: "EXPIRY_LATE",
+        advice: "Repeat the import to correct this, or pass --accept-loss to allow it.",
+        outcome: "unknown",
+        exitCode: EXIT.failed,
+      });
+    }
+    await print.warn(`${late}; repeat the import to correct this`);
+  }
   expired += window.expired;
   return { checked: meter.entries - extraValues, expired, bytes: meter.bytes };
 }
@@ -246,8 +259,8 @@ In a record, {"base64":"…"} and {"hex":"…"} are bytes, unless you select its
 unless there is an "expiresAtMs"; an entry is skipped if that has passed. A repeated key needs --accept-loss,
 and its last entry wins. Keys of a collection that already has data, or of an existing queue, are refused.
 
-A file is checked whole before the first write. In a pipe, an invalid entry ends the import, and earlier ones may
-be stored by then. --dry-run only checks, also against the server if it can reach one.
+A file is checked whole before the first write. A pipe has no known end, so it is stored as it arrives, up to
+the first invalid entry. --dry-run only checks, also against the server if it can reach one.
 `;
 
 const EXAMPLES = `

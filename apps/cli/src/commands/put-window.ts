@@ -83,8 +83,7 @@ export class PutWindow implements Disposable {
     if (expired.isSibling === true || this.#written?.has(expired.key) !== true) return;
     while (!this.hasFailed && !this.#hasRoomFor(name, name.length)) await this.#untilNext();
     if (this.hasFailed) return;
-    const options = { ...this.#call, retryUnknown: true };
-    const deleted = this.#pastRateLimit(() => this.#client.delete(expired.key, options)).catch(
+    const deleted = this.#pastRateLimit(() => this.#client.delete(expired.key, this.#call)).catch(
       (error: unknown) => this.failures.push({ at: expired, error }),
     );
     this.#track(name, name.length, deleted);
@@ -150,8 +149,9 @@ export class PutWindow implements Disposable {
       // its TTL, so use the maximum lead.
       const leadMs = siblings === undefined ? this.#leadMs : MAX_LEAD_MS;
       const send = async (ttlMs: number | undefined): Promise<void> => {
-        // Writing the same value twice does no harm, so an unknown outcome is retried.
-        const options = { ...this.#call, ttlMs, retryUnknown: true };
+        // No `retryUnknown`: a Raft write is retried under its ID, and the late first copy of a
+        // quorum write could replace a newer value after the import has succeeded.
+        const options = { ...this.#call, ttlMs };
         isAdded = siblings !== undefined && (await siblings.add(put, options));
         if (!isAdded) ({ revision } = await this.#client.put(key, value, options));
       };
@@ -182,23 +182,34 @@ export class PutWindow implements Disposable {
     return !expiresAtMs || delayMs - leadMs <= MAX_LATENESS_MS;
   }
 
-  /** Writes the entry again, unless it has changed. @returns whether it now expires in time */
-  #correct(put: ImportEntry, revision: number): Promise<boolean> {
+  /**
+   * Writes the entry again, unless it has changed, and once more with the longest lead if that is
+   * slow too.
+   * @returns whether it now expires in time
+   */
+  async #correct(put: ImportEntry, written: number): Promise<boolean> {
     const { key, value } = put;
     const { timeoutMs, signal } = this.#call;
-    return this.#write(put, this.#leadMs, async (ttlMs) => {
+    let revision = written;
+    let hasChanged = false;
+    const send = async (ttlMs: number | undefined): Promise<void> => {
       try {
-        await this.#client.cas(
-          key,
-          { expected: { revision }, value, ttlMs },
-          { timeoutMs, signal },
-        );
+        const change = { expected: { revision }, value, ttlMs };
+        const result = await this.#client.cas(key, change, { timeoutMs, signal });
+        if (result.applied) ({ revision } = result);
+        else hasChanged = true;
       } catch (error) {
         if (!isClientError(error) || error.reason !== "NEEDS_CONSENSUS") throw error;
         // A quorum keyspace has no conditional writes. A plain put is safe, because the key's other
         // siblings have not been sent yet.
-        await this.#client.put(key, value, { ...this.#call, ttlMs, retryUnknown: true });
+        await this.#client.put(key, value, { ...this.#call, ttlMs });
       }
-    }).catch(() => false);
+    };
+    try {
+      if ((await this.#write(put, this.#leadMs, send)) || hasChanged) return true;
+      return (await this.#write(put, MAX_LEAD_MS, send)) || hasChanged;
+    } catch {
+      return false;
+    }
   }
 }

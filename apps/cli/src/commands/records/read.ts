@@ -81,7 +81,7 @@ export async function exportRecords(context: RecordContext, values: readonly str
   try {
     if (flags.snapshot) await collection.atOneInstant(write, { ...call, timeoutMs: SNAPSHOT_MS });
     else await write(collection);
-    await file?.commit();
+    await (file?.commit() ?? streams.finish());
   } catch (error) {
     if (meter.entries === 0) throw error;
     const rest = path === undefined ? "the output is incomplete" : `${path} was not written`;
@@ -89,6 +89,7 @@ export async function exportRecords(context: RecordContext, values: readonly str
       text: `${countOf(meter.entries, "record")} had been exported, ${rest}`,
       counts: { exported: meter.entries },
       outcome: "not-applied",
+      needsWholeOutput: true,
     });
   } finally {
     await file?.discard();
