@@ -71,8 +71,8 @@ Problems come first, then warnings, which do not change the exit code. Each caus
 its advice and its effects. Local state, such as free disk space, is checked only on the given
 endpoints. --json prints one object: "causes" has these items, and "findings" every check's result.
 
-With --wait it exits with 0 once it is safe to restart another node; use it between restarts. Other
-problems, such as a full disk, are then reported as warnings.
+--wait asks only whether it is safe to restart another node, and exits with 0 once it is; use it between
+restarts. Problems that do not affect that, such as a full disk, are then printed as warnings.
 
 Examples:
   titan doctor

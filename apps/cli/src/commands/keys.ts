@@ -148,7 +148,10 @@ export function registerDelete(program: CliCommand): void {
     .alias("del")
     .description("Removes a key. Exits with 3 if the key did not exist.")
     .argument("<key>", "the key")
-    .option("--prefix", "remove all keys that begin with <key>, if any; not atomic")
+    .option(
+      "--prefix",
+      "remove all keys that begin with <key>, if any; in steps, since a range of any size cannot be one write",
+    )
     .option("--ignore-missing", "succeed even if the key does not exist")
     .option("--context <context>", `quorum keyspace: remove ${CONTEXT_HELP}`)
     .run(async (context, keyText: string, flags: DeleteFlags) => {

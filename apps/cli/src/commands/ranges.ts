@@ -33,7 +33,8 @@ export function registerScan(program: CliCommand): void {
 
 const SCAN_HELP = `
 Backslash, tab and line ends are written \\\\ \\t \\n \\r, other control characters and bytes that are not
-UTF-8 as \\xNN, so that each key is one line. With --json each line is an object that 'titan batch' takes.
+UTF-8 as \\xNN, so that each key is one line. With --json each line is an object.
+A scan reads each page when it gets there; to copy keys as of one instant, use 'titan export'.
 
 Examples:
   titan scan user: --limit 10
@@ -78,7 +79,8 @@ export function registerTake(program: CliCommand): void {
   withBypass(withRange(program.define("take", "[prefix] [options]", summary)))
     .description(
       "Removes the first keys of a range and prints them as scan does. Each key goes to one " +
-        "caller only. Exits with 3 if there is nothing to take.",
+        "caller only. No system can remove a key and deliver it in one step, so use --hold if the " +
+        "key must survive a crash of its reader. Exits with 3 if there is nothing to take.",
     )
     .countOption("-n, --limit <count>", "take up to this many keys (default: 1)")
     .option("--reverse", "take the last keys")
@@ -151,8 +153,8 @@ export function registerWatch(program: CliCommand): void {
 
 const WATCH_HELP = `
 Keys and values are written as by 'titan scan'. With --json each line is an object; lines of the type
-"progress" give a position for --from, as the last line always does. Use --positions if the
-reader may stop at any line, or the command may be killed.
+"progress" give a position, as the last line always does, and with --positions so does every change.
+--from continues directly after the line that gave its position.
 
 Examples:
   titan watch user:
