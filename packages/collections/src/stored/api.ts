@@ -21,7 +21,7 @@ export interface CollectionDefinition {
 export interface StoredOptions extends CallOptions {
   /**
    * States that each record to be stored has its unique values as the program's schema would store
-   * them. Without it, no record is stored in a collection with a unique index that is `derived`.
+   * them. Without it, no write sets a field of a unique index that is `derived`.
    */
   readonly normalized?: boolean | undefined;
 }

@@ -142,10 +142,16 @@ function writesOf(context: Context, refusal: string | undefined, isNormalized: b
     if (refusal === undefined) return records;
     throw new CollectionError("COLLECTION_DEFINITION_CHANGED", refusal);
   };
-  /** Two forms of one value would pass a unique index, and collide when the program converts them. */
-  const storable = (): Plain => {
+  /**
+   * Two forms of one value would pass a unique index, and collide when the program converts them.
+   * @param changes whether the write can change a top-level field
+   */
+  const storable = (changes: (field: string) => boolean = () => true): Plain => {
     const target = writable();
-    const index = definitions.last?.stored.indexes.find(({ unique, derived }) => unique && derived);
+    const isChanged = (path: string): boolean => changes(path.split(".")[0] as string);
+    const index = definitions.last?.stored.indexes.find(
+      ({ unique, derived, fields }) => unique && derived && fields.some(isChanged),
+    );
     if (index === undefined || isNormalized) return target;
     const message = `the schema of ${layout.name} converts or computes the values of the unique index ${index.name}, so only the program can rule out a duplicate; write through the program, or state that these values are as the schema would store them, with titan records --normalized or the option normalized`;
     throw new CollectionError("COLLECTION_NOT_INDEXABLE", message, { index: index.name });
@@ -170,7 +176,7 @@ function writesOf(context: Context, refusal: string | undefined, isNormalized: b
     insert: async (record, call) => storable().insert(plain(record), call),
     putMany: async (many, call) => storable().putMany(many.map(plain), call),
     insertMany: async (many, call) => storable().insertMany(many.map(plain), call),
-    patch: async (key, fields, call) => storable().patch(key, fields, call),
+    patch: async (key, fields, call) => storable((field) => field in Object(fields)).patch(key, fields, call),
     delete: async (key, call) => writable().delete(key, call),
     async replace(key, seen, next, call) {
       if (next !== REMOVE) layout.idIn(plain(next));
@@ -183,7 +189,9 @@ function writesOf(context: Context, refusal: string | undefined, isNormalized: b
         const hidden = Object.getOwnPropertySymbols(old).map((one) => [one, Reflect.get(old, one)]);
         return { ...(next as StoredRecord), ...Object.fromEntries(hidden) };
       };
-      const current = await (next === REMOVE ? writable() : storable()).update(key, change, call);
+      const changes = (field: string): boolean =>
+        next !== REMOVE && !isSameJson(seen[field], (next as StoredRecord)[field]);
+      const current = await storable(changes).update(key, change, call);
       return { applied, current };
     },
   };

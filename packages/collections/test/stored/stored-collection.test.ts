@@ -170,6 +170,8 @@ describe.each(Object.keys(BACKENDS))("on the %s", (backend) => {
         index: "email",
       });
     expect(await dump()).toEqual(before);
+    await tool.patch(1, { note: "a" });
+    expect(await tool.replace(1, { ...ada, note: "a" }, ada)).toMatchObject({ applied: true });
     const stating = (await openStoredCollection(db, "users", { normalized: true }))!;
     await stating.put({ id: 2, email: BOB.email });
     expect(await tool.replace(1, ada, REMOVE)).toMatchObject({ applied: true });
