@@ -9,7 +9,6 @@ import { isoOf } from "../parse/moment.js";
 import { parseSize } from "../quantities.js";
 import {
   asService,
-  encryptionOf,
   readKey,
   type TransferFlags,
   terminable,
@@ -78,7 +77,6 @@ async function runFollow(context: CommandContext, path: string, flags: FollowFla
   const { resume: _, ...shared } = await transferOptions(flags, context);
   const last = await followBackup(client, path, {
     ...shared,
-    encryption: encryptionOf(flags),
     keep: flags.keep,
     intervalMs: flags.interval,
     baseIntervalMs: flags.baseInterval,

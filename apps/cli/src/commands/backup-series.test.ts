@@ -100,6 +100,7 @@ test.each([{ isDamaged: true }, { stale: true }, { baseId: "other" }])(
 
 test.each([
   [{ keyspaces: [{ name: "shop" }] }, 'no newer backup has keyspace "default"'],
+  [{ ordered: false }, "the newer backups are unordered"],
   [{ incomplete: ["default"] }, 'may lack writes of keyspace "default"'],
 ])("pruning keeps the last ordinary backup if all newer ones have %j", async (fields, warning) => {
   const { add, list, warnings } = series(1);

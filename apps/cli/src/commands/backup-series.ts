@@ -181,6 +181,8 @@ function newestFirst(a: Dated, b: Dated): number {
 }
 
 function uniqueContent(old: BackupContents, kept: readonly BackupContents[]): string | undefined {
+  const isOrdered = ({ manifest }: BackupContents) => manifest.ordered !== false;
+  if (isOrdered(old) && !kept.some(isOrdered)) return "the newer backups are unordered";
   for (const { name } of old.manifest.keyspaces) {
     const holders = kept.filter(({ manifest }) => manifest.keyspaces.some((k) => k.name === name));
     if (holders.length === 0) return `no newer backup has keyspace "${name}"`;

@@ -21,7 +21,6 @@ import type { CommandContext, Ending, Work } from "../parse/command.js";
 /** These include the global options, which are absent unless they were given. */
 export interface TransferFlags {
   readonly encryptionKeyFile?: string;
-  /** Only `backup` has it. */
   readonly encryption?: boolean;
   readonly keyspace?: string;
   readonly prefix?: string;
@@ -30,7 +29,8 @@ export interface TransferFlags {
   readonly timeout?: number;
 }
 
-type ClusterOption = "encryptionKey" | "access" | "timeoutMs" | "onWarning" | "signal";
+type ClusterOption =
+  "encryptionKey" | "encryption" | "access" | "timeoutMs" | "onWarning" | "signal";
 
 /** The options of every transfer, including those of a standby, which selects no keys. */
 export async function clusterOptions(
@@ -39,6 +39,7 @@ export async function clusterOptions(
 ): Promise<Pick<BackupOptions, ClusterOption>> {
   return {
     encryptionKey: await readKey(flags, context),
+    encryption: flags.encryption === false ? false : undefined,
     access: flags.access ? undefined : false,
     timeoutMs: flags.timeout,
     onWarning: (message) => context.print.warn(message),
@@ -56,11 +57,6 @@ export async function transferOptions(
     prefix: toRange(undefined, flags, context).prefix,
     resume: flags.resume,
   };
-}
-
-/** The SDK's form of `--no-encryption`. */
-export function encryptionOf({ encryption }: TransferFlags): false | undefined {
-  return encryption === false ? false : undefined;
 }
 
 /**

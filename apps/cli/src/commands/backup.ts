@@ -12,7 +12,6 @@ import { absolute, isUrl, newObject } from "./backup-locations.js";
 import { addToSeries, noteDependent } from "./backup-series.js";
 import {
   describe,
-  encryptionOf,
   readKey,
   type TransferFlags,
   terminable,
@@ -132,7 +131,6 @@ async function createBackup(
   const { base, stale, allowMissingShards } = flags;
   const options = {
     ...(await transferOptions(flags, context)),
-    encryption: encryptionOf(flags),
     base,
     stale,
     allowMissingShards,

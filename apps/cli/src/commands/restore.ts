@@ -50,16 +50,17 @@ export function registerRestore(program: CliCommand): void {
     .option("--only-missing", "put back the keys that are missing, and keep all others")
     .option("--into <keyspace>", "restore one keyspace under this name, beside the current data")
     .option("--replace", "make the keyspace or prefix as it was: overwrite and delete keys")
-    .option("--force", "replace despite an empty, incomplete or old backup")
+    .option("--force", "replace despite an empty, incomplete or old backup; trust --at")
     .option("--bypass-collections", "write into existing collections and queues; then rebuild()")
     .option("--dry-run", "check and report what would change, and write nothing")
     .option("--encryption-key-file <path>", "the secret that the backup is encrypted with")
+    .option("--no-encryption", "let an unencrypted cluster take the data of an encrypted one")
     .option("--no-access", "omit users, roles and the access mode, even if keys become public")
     .choiceOption("--ttl <mode>", ttl, ["deadline", "remaining"])
     .option("--min-token <number>", "new fencing tokens exceed this one", parseToken)
     .option("--no-space-check", "only warn if the estimated size exceeds the free disk space")
-    .option("--accept-in-doubt", "restore a --stale backup that lists transactions in doubt")
-    .option("--accept-partial", "restore a backup that is unordered or from an unfinished restore")
+    .option("--accept-in-doubt", "restore a --stale backup whose transactions may be partial")
+    .option("--accept-partial", "restore although writes or keys may be missing")
     .option("--resume", "continue an interrupted restore")
     .option("--follow", "keep a standby cluster up to date with a continuous backup")
     .examples(RESTORE_HELP);
@@ -68,7 +69,9 @@ export function registerRestore(program: CliCommand): void {
     if (flags.onlyMissing && flags.replace) {
       throw new UsageError("choose either --only-missing or --replace");
     }
-    if (flags.force && !flags.replace) throw new UsageError("--force needs --replace");
+    if (flags.force && !flags.replace && (flags.at ?? "latest") === "latest") {
+      throw new UsageError("--force needs --replace, or a time as --at");
+    }
     if ((flags.replace || flags.onlyMissing) && flags.prefix === "") {
       throw new UsageError("--prefix is empty: omit it if you mean all keys");
     }

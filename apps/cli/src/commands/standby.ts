@@ -23,7 +23,7 @@ interface PromoteFlags extends TransferFlags {
 export function planFollowRestore(command: CliCommand, paths: readonly string[]): Work | undefined {
   const flags = command.optsWithGlobals<TransferFlags & { readonly follow?: true }>();
   if (!flags.follow) return undefined;
-  const [other] = command.givenOptions("follow", "encryptionKeyFile", "access");
+  const [other] = command.givenOptions("follow", "encryptionKeyFile", "encryption", "access");
   const refused = other?.long ?? (flags.keyspace === undefined ? undefined : "--keyspace");
   if (refused !== undefined)
     throw new UsageError(`--follow cannot be used with ${refused}: a standby has the whole backup`);
@@ -80,6 +80,7 @@ export function registerPromote(program: CliCommand): void {
     .option("--force", "promote even if the primary is running, or its last writes are missing")
     .option("--accept-partial", "promote even if keys are missing or transactions are partial")
     .option("--min-token <number>", "new fencing tokens exceed this one", parseToken)
+    .option("--no-encryption", "let an unencrypted cluster take the data of an encrypted one")
     .option("--no-access", "omit the primary's users, roles and access mode")
     .examples(PROMOTE_HELP);
   command.run((context, path: string | undefined) =>

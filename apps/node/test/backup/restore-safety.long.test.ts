@@ -1,8 +1,15 @@
-import { existsSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import type { TitanClient } from "@titan/client";
-import { type BackupProgress, backup, followBackup, restore } from "@titan/client/backup";
+import {
+  type BackupProgress,
+  backup,
+  followBackup,
+  followRestore,
+  promote,
+  restore,
+} from "@titan/client/backup";
 import { TestAuthority } from "@titan/testkit";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { TestCluster } from "../../src/testing/test-cluster.js";
@@ -103,6 +110,68 @@ test("an administrator of the new cluster keeps access", async () => {
   expect(await admin.get("secret")).toBe("s");
 });
 
+test("a restored user gains no broader role of the same name", async () => {
+  const [source, target] = [(await start()).client, (await start()).client];
+  const grant = { permission: "read", keyspace: "default" } as const;
+  await source.access.grantRole("clerk", [{ ...grant, prefix: "o/" }]);
+  await source.access.createUser("ann", { roles: ["clerk"] });
+  await backup(source, at("b"));
+  await target.access.grantRole("clerk", [grant]);
+  await expectRefusal(restore(target, at("b")), /role clerk allows more.*user ann.*--no-access/);
+  await target.access.deleteRole("clerk");
+  await target.access.grantRole("clerk", [{ ...grant, prefix: "o/1" }]);
+  expect(await restore(target, at("b"))).toMatchObject({ keptAccess: ["role clerk"] });
+});
+
+test("an incremental backup has the value of a revision that was lost and used again", async () => {
+  await using cluster = await TestCluster.start({ nodes: 1, shards: 1, storage: "temporary" });
+  const directory = cluster.dataDir("n1");
+  const putAfter = async (value: string, whileStopped: () => void) => {
+    await cluster.stop("n1");
+    whileStopped();
+    await cluster.start("n1");
+    return (await cluster.client().put("k", value)).revision;
+  };
+  await cluster.client().put("k", "first");
+  const revision = await putAfter("lost", () => cpSync(directory, at("old"), { recursive: true }));
+  await backup(cluster.client(), at("0"));
+  const reused = await putAfter("new", () => {
+    rmSync(directory, { recursive: true });
+    cpSync(at("old"), directory, { recursive: true });
+  });
+  expect(reused).toBe(revision);
+  await backup(cluster.client(), at("1"), { base: at("0") });
+  expect(await backup(cluster.client(), at("2"), { base: at("1") })).toMatchObject({ changed: 0 });
+  const { client } = await start();
+  await restore(client, [at("0"), at("1"), at("2")]);
+  expect(await client.get("k")).toBe("new");
+});
+
+test("an unencrypted standby takes the data of an encrypted primary only on request", async () => {
+  writeFileSync(at("key"), "ab".repeat(32), { mode: 0o600 });
+  const { client } = await start({ encryptionKeyFile: at("key") });
+  await client.put("a", "1");
+  const stop = new AbortController();
+  await followBackup(client, at("feed"), {
+    ...{ encryption: false, signal: stop.signal, intervalMs: 100, spoolBytes: 0 },
+    onProgress: ({ isRestorable }) => isRestorable && stop.abort(),
+  });
+  await using cluster = await TestCluster.start({ nodes: 1, shards: 1, standby: true });
+  const standby = cluster.client();
+  await expectRefusal(followRestore(standby, at("feed")), /--no-encryption/);
+  await expectRefusal(promote(standby, at("feed"), { force: true }), /--no-encryption/);
+
+  const options = { force: true, encryption: false } as const;
+  const clock = vi.spyOn(Date, "now").mockReturnValue(Date.now() - 3_600_000);
+  try {
+    await expectRefusal(promote(standby, at("feed"), options), /clock is behind.*--min-token/);
+    await promote(standby, at("feed"), { ...options, minToken: 0 });
+  } finally {
+    clock.mockRestore();
+  }
+  expect(await standby.get("a")).toBe("1");
+});
+
 test("an administrator with a short-lived token enables access control and restores", async () => {
   const [source, target] = [await start(), await start()];
   const { access } = source.client;
@@ -135,8 +204,13 @@ test("fencing tokens exceed all earlier ones, whichever backup is restored", asy
 
   const behind = (await start()).client;
   const clock = vi.spyOn(Date, "now").mockReturnValue(Date.now() - 3_600_000);
-  const { warnings } = await restore(behind, at("3")).finally(() => clock.mockRestore());
-  expect(warnings?.join()).toContain("clock is behind");
+  try {
+    for (const dryRun of [true, false])
+      await expectRefusal(restore(behind, at("3"), { dryRun }), /clock is behind.*--min-token/);
+    await restore(behind, at("3"), { minToken: 0 });
+  } finally {
+    clock.mockRestore();
+  }
   expect(await fencingToken(behind)).toBeGreaterThan(await fencingToken(client));
 });
 
@@ -209,7 +283,7 @@ test("all limits that are too low are named before anything is written", async (
   expect(await restore(client, at("b"), part)).toMatchObject({ keys: 2 });
 });
 
-test("a restore warns of lost encryption and TLS, and its lockout check ignores unpresented certificates", async () => {
+test("a restore refuses to lose encryption, warns of lost TLS, and its lockout check ignores unpresented certificates", async () => {
   const authority = await TestAuthority.create(rig.directory);
   writeFileSync(at("key"), "ab".repeat(32), { mode: 0o600 });
   const { endpoints } = await start({ ...(await authority.node()), encryptionKeyFile: at("key") });
@@ -225,8 +299,10 @@ test("a restore warns of lost encryption and TLS, and its lockout check ignores 
   const onWarning = (message: string) => warnings.push(message);
   await backup(ops, at("b"), { encryption: false, onWarning });
   const { client, as } = await start();
-  await expectRefusal(restore(as(token), at("b")), /lock you out/);
-  await restore(client, at("b"), { access: false, onWarning });
+  await expectRefusal(restore(as(token), at("b"), { encryption: false }), /lock you out/);
+  for (const live of [{}, { existing: "keep" }] as const)
+    await expectRefusal(restore(client, at("b"), { ...live, access: false }), /--no-encryption/);
+  await restore(client, at("b"), { access: false, encryption: false, onWarning });
   expect(warnings.join()).toMatch(/had encryption at rest.*had mandatory TLS/);
 });
 

@@ -114,7 +114,7 @@ test("a backup waits for the recovery of a half-applied transaction, and a stale
   expect(whole.keys).toBe(2);
 
   await using target = await TestCluster.start({ nodes: 1 });
-  await restore(connect(target), at("stale"), { onWarning });
+  await restore(connect(target), at("stale"), { acceptInDoubt: true, onWarning });
   const warning = [expect.stringContaining("part of a cross-shard transaction")];
   expect([onWarning.mock.calls, preparedIn(target)]).toEqual([[warning, warning], 0]);
 });

@@ -171,7 +171,7 @@ test("a rollback causes a gap in the backup even if terms and revisions repeat, 
   expect(intervals).toHaveLength(2 + pauses.length);
 });
 
-test("a restore reports a backup process's slow clock, and a fast clock expires no key", async () => {
+test("a restore needs force after a backup process's slow clock, and a fast clock expires no key", async () => {
   await using cluster = await TestCluster.start({ nodes: 1, shards: 1, waitTimeoutMs: 120_000 });
   await using client = connect(cluster);
   const restored = async (aheadMs: number, into: string) => {
@@ -184,7 +184,9 @@ test("a restore reports a backup process's slow clock, and a fast clock expires 
     const warnings: string[] = [];
     const onWarning = (message: string) => warnings.push(message);
     const options = { at, keyspaces: ["default"], into, ttl: "remaining", onWarning } as const;
-    await restore(client, backup.storage, options);
+    const force = aheadMs > 0;
+    if (force) await expect(restore(client, backup.storage, options)).rejects.toThrow("--force");
+    await restore(client, backup.storage, { ...options, force });
     return { value: await client.keyspace(into).get("k"), warnings };
   };
   expect(await restored(-3_600_000, "fast")).toEqual({ value: "1", warnings: [] });

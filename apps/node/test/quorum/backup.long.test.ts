@@ -197,6 +197,10 @@ test("a backup merges all replicas, and warns when some are down", async () => {
   await backup(client, path("two"), options);
   expect(onWarning.mock.calls).toEqual([[expect.stringContaining('"carts" are unreachable')]]);
   expect(await verifyBackup(path("two"))).toMatchObject({ incomplete: ["carts"] });
+  await using empty = await TestCluster.start({ nodes: 1, shards: 1 });
+  await empty.client().admin.createKeyspace("carts", { quorum: {} });
+  await expect(restore(empty.client(), path("two"))).rejects.toThrow("--accept-partial");
+  await restore(empty.client(), path("two"), { acceptPartial: true });
   expect(await verifyBackup(path("three"))).not.toHaveProperty("incomplete");
   await expect(restore(client, path("rare"), { prefix: "rarer" })).rejects.toThrow(
     'n3 is not responding and may have keys of quorum keyspace "carts"',

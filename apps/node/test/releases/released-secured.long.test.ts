@@ -88,7 +88,7 @@ describe.each(releasesWith("secured"))("of release $version", ({ commit }) => {
       const { address } = await nodes.start({ nodeId: "restored" });
       await using client = connect(address, { token: stopped.token });
       const chain = ["sealed", "sealed-incremental"].map((name) => nodes.dataDir(name));
-      await restore(client, chain, { encryptionKey: backupKey });
+      await restore(client, chain, { encryptionKey: backupKey, encryption: false });
       await expectData(address, stopped);
       expect(await client.get("incremental")).toBe("sealed");
     }));
@@ -103,7 +103,7 @@ describe.each(releasesWith("secured"))("of release $version", ({ commit }) => {
       await backup(from, chain[2]!, { base: chain[1]!, encryption: false });
       const { address } = await nodes.start({ nodeId: "restored" });
       await using client = connect(address, { token: stopped.token });
-      await restore(client, chain);
+      await restore(client, chain, { encryption: false });
       await expectData(address, stopped);
       expect(await client.getMany(["incremental", "today"])).toEqual(["sealed", "added"]);
     }));

@@ -83,6 +83,10 @@ test("a stale backup is reported as unproved if a shard's snapshot is replaced a
   };
   const { rescue } = await backup(client, at("replaced"), { stale: true, onProgress });
   expect(rescue).toMatchObject({ verdict: "unproved", reason: expect.stringMatching(/replaced/) });
+  const options = { keyspaces: ["default"], into: "copy" };
+  await expect(restore(client, at("replaced"), options)).rejects.toThrow(/unproved.*-in-doubt/);
+  const { warnings } = await restore(client, at("replaced"), { ...options, acceptInDoubt: true });
+  expect(warnings).toEqual([expect.stringContaining("only part of a cross-shard transaction")]);
 });
 
 test("a transaction with a lost shard is listed, and restored only on request", async () => {

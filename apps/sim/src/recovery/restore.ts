@@ -141,13 +141,14 @@ async function restoreMoment(
   const keyspaces = options.existing && ["default"];
   // Force is needed because the chosen time may have no keys, or fall into an outage of the backup.
   const force = options.existing === "replace";
-  const result = await restore(operator.sdk, store.storage, { ...options, keyspaces, force }).catch(
-    (error: unknown) => {
-      // The killed attempt may have finished already. The check of the contents below verifies that.
-      if (!options.resume || !isBackupError(error) || error.code !== "BACKUP_NOT_EMPTY")
-        throw error;
-    },
-  );
+  // A base may have been taken while a replica of a quorum keyspace was down, and the cluster may be
+  // below feature level 12. The last release does not know the option.
+  const partial = cluster.libraries === cluster.releases.checkout && { acceptPartial: true };
+  const all = { ...options, ...partial, keyspaces, force };
+  const result = await restore(operator.sdk, store.storage, all).catch((error: unknown) => {
+    // The killed attempt may have finished already. The check of the contents below verifies that.
+    if (!options.resume || !isBackupError(error) || error.code !== "BACKUP_NOT_EMPTY") throw error;
+  });
   const feed = await openFeed(backup);
   const { cut } = await feed.plan(at);
   const next = await feed.next(cut);

@@ -262,7 +262,8 @@ export class BaseKeeper {
     if (!more.resume || (await unlessDamaged(store.baseSize(base.name))) === undefined) {
       const own = { ...options, ...more, onProgress };
       const mayResume = (error: unknown): boolean => isWorthResuming(base, error);
-      const manifest = await backup(calls.connection, storage, own, mayResume);
+      // A rollback begins a new lineage, whose first base is a full one.
+      const manifest = await backup(calls.connection, storage, own, mayResume, true);
       if (!more.resume) return manifest;
     }
     // A resumed base is verified, because the follower that began it may only have been suspended,

@@ -205,12 +205,7 @@ export class CutWriter {
     const { selection } = this.#store.identity;
     const place = { before, throughMs: this.throughMs, sequence: this.#head + 1 };
     const round = { ...place, selection, intervalMs: this.#intervalMs, isLast: purpose === "last" };
-    const copied = await copyQuorumChanges(
-      this.#calls,
-      round,
-      (page) => delta.add(page),
-      this.#warn,
-    );
+    const copied = await copyQuorumChanges(this.#calls, round, (page) => delta.add(page));
     if (copied.problem !== undefined && this.quorumProblem === undefined && !round.isLast)
       await this.#warn(`the backup of the quorum keyspaces is falling behind: ${copied.problem}`);
     this.quorumProblem = copied.problem;

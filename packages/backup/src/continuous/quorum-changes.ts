@@ -43,7 +43,6 @@ export async function copyQuorumChanges(
   calls: ClusterCalls,
   { before, throughMs, sequence, selection, intervalMs, isLast }: Round,
   add: (page: ReadQuorumChangesResponse) => Promise<void>,
-  warn: (message: string) => unknown,
 ): Promise<{ state: QuorumState | undefined; needsCut: boolean; problem: string | undefined }> {
   const { clock, options } = calls;
   const limits = isLast ? options : { ...options, timeoutMs: ROUND.timeoutMs };
@@ -84,12 +83,9 @@ export async function copyQuorumChanges(
         ...(page.more && { behindSinceMs }),
       };
     } while (state.behindSinceMs !== undefined && clock.monotonicMs() < endMs);
-    // A page comes from a majority of each shard's replicas, so it has every write that a majority
-    // acknowledged (`w` is 0). With a lower W, a write may exist only on the unread nodes.
-    if (settings.some(({ w }) => w > 0 && w <= unread))
+    // Any write may have asked for a W of 1, and then exists only on an unread node.
+    if (unread > 0 && settings.length > 0)
       problem = "a node that may have the only copy of a write is not responding";
-    else if (unread > 0 && settings.length > 0)
-      await warn("a node is down, so writes with a lower W than their keyspace's may be missing");
     if (state.behindSinceMs !== undefined) problem = "there is a backlog of changed keys";
   } catch (error) {
     if (!isClientError(error)) throw error;

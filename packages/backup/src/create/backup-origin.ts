@@ -82,14 +82,16 @@ export async function checkOrigin(
     );
   const all = series.filter(({ clusterId }) => clusterId === site.clusterId);
   const rivals = await findRivals(calls, site, pins, all);
-  if (rivals.length === 0) return { site: site.record };
+  // An incremental backup on this one looks for the restart of any node.
+  const record = { ...site.record, runs: site.runs };
+  if (rivals.length === 0) return { site: record };
   // Addresses prove nothing if the other copy has the same ones.
   const isDistinct = rivals.every((rival) => rival.isElsewhere);
   const foreign = all.filter(
     ({ site: other }) =>
       other === undefined || !(sharesRun(site, other) || (isDistinct && !isElsewhere(site, other))),
   );
-  const result = { site: site.record, foreign: foreign.map(({ id }) => id) };
+  const result = { site: record, foreign: foreign.map(({ id }) => id) };
   if (foreign.length < all.length) return result;
   const proven = rivals.find(({ mayBeGone }) => !mayBeGone);
   const found = `the directory has the backups of another copy of this cluster, ${(proven ?? rivals[0])?.why}`;

@@ -7,8 +7,8 @@ import { randomBytes } from "node:crypto";
 import { checkOptions } from "@titan/platform";
 import type { ShardPin } from "@titan/proto";
 import { Frames } from "../format/frames.js";
-import { BackupWriter, incompleteWarning, SPLIT_TRANSACTIONS } from "../format/records.js";
-import { checkPins, inDoubtWarning } from "../format/rescue.js";
+import { BackupWriter, incompleteWarning } from "../format/records.js";
+import { checkPins, inDoubtWarning, SPLIT_TRANSACTIONS } from "../format/rescue.js";
 import { openDirectorySink, streamSink } from "../format/sinks.js";
 import { findManifest } from "../format/sources.js";
 import { verifyBackup } from "../format/verify.js";
@@ -26,6 +26,7 @@ import {
   toSelection,
 } from "../model/options.js";
 import { findUnfinishedIn } from "../model/progress-keyspaces.js";
+import { hasRestarted, readSite } from "../model/site.js";
 import { type BackupStorage, isStorage } from "../model/storage.js";
 import { openStorage } from "../storage/open-storage.js";
 import { checkOrigin, readSeries } from "./backup-origin.js";
@@ -50,6 +51,8 @@ interface Job {
   readonly calls: ClusterCalls;
   readonly writer: BackupWriter;
   readonly base: BackupManifest | undefined;
+  /** Whether the caller has checked that the cluster has lost no write since the base. */
+  readonly continuesBase: boolean;
   /** The other backups of its series. */
   readonly others: readonly BackupManifest[];
   readonly options: BackupOptions;
@@ -66,12 +69,14 @@ interface Copy extends Job {
 /**
  * Documented where `@titan/client/backup` exports it.
  * @param mayResume whether the nodes should keep their snapshots after that failure
+ * @param continuesBase whether the caller has checked that the cluster has lost no write since the base
  */
 export async function backup(
   connection: ClusterConnection,
   destination: string | BackupStream | BackupStorage,
   options: BackupOptions = {},
   mayResume: (error: unknown) => boolean = () => true,
+  continuesBase = false,
 ): Promise<BackupManifest> {
   checkOptions(options, OPTIONS, "backup()");
   checkEncryptionOptions(options);
@@ -96,7 +101,7 @@ export async function backup(
     try {
       const writer = await BackupWriter.open(sink, options);
       return await run(
-        { calls, writer, base, others, options },
+        { calls, writer, base, continuesBase, others, options },
         (error) => isDirectory && mayResume(error),
       );
     } catch (cause) {
@@ -162,6 +167,7 @@ async function run(job: Job, mayResume: (error: unknown) => boolean): Promise<Ba
     } else pins.current = shardCount;
     const copy = {
       ...job,
+      base: await reliableBase(job),
       plan,
       pins,
       reader: new PinReader(calls),
@@ -186,6 +192,17 @@ async function run(job: Job, mayResume: (error: unknown) => boolean): Promise<Ba
     const { start, manifest } = writer.tally;
     if (!isResumable || start === undefined || manifest !== undefined) await pins.release();
   }
+}
+
+/**
+ * The base, if its revisions still identify its values. A node that has restarted may have lost
+ * writes, and the cluster may have used their revisions again.
+ */
+async function reliableBase({ calls, base, continuesBase }: Job): Promise<Job["base"]> {
+  if (base === undefined || continuesBase) return base;
+  return base.site === undefined || hasRestarted(await readSite(calls), base.site)
+    ? undefined
+    : base;
 }
 
 const DIFFERENCES = [

@@ -46,9 +46,6 @@ export type BackupRecord = (
   readonly incomplete?: readonly string[] | undefined;
 };
 
-export const SPLIT_TRANSACTIONS =
-  "this stale backup may contain only part of a cross-shard transaction: check related keys after restoring it";
-
 export function incompleteWarning(keyspace: string): string {
   return `this backup may lack acknowledged writes of quorum keyspace "${keyspace}", because a node was unreachable or hints were undelivered`;
 }

@@ -31,6 +31,9 @@ export interface StoredRescue extends Pick<BackupRescue, "completedParts" | "unc
   readonly doubts: readonly StoredDoubt[];
 }
 
+export const SPLIT_TRANSACTIONS =
+  "this stale backup may contain only part of a cross-shard transaction: check related keys after restoring it";
+
 const STATES = {
   [WriteState.UNSPECIFIED]: "unknown",
   [WriteState.APPLIED]: "applied",
@@ -124,21 +127,30 @@ export function verdictOf(
 const NO_PIN: ShardPin = { shard: -1, node: 0, revision: 0, pinnedAtMs: 0, keys: 0 };
 
 /**
- * @returns a warning about the in-doubt transactions that affect this restore, if there are any
+ * @returns warnings about the transactions that may be partial in this restore
  * @throws BackupError `BACKUP_MISMATCH` unless the options accept them
  */
 export function acceptDoubts(
   manifest: BackupManifest,
-  all: readonly StoredDoubt[],
+  found: { readonly doubts: readonly StoredDoubt[]; readonly maySplitTransactions: boolean },
   options: RestoreOptions,
 ): string[] {
   const { keyspaces, prefix } = toSelection(options);
   const names = raftKeyspaces(manifest.keyspaces).filter((one) => keyspaces?.includes(one) ?? true);
-  const doubts = within(all, names, prefix);
-  if (doubts.length === 0) return [];
-  if (options.acceptInDoubt === true) return [inDoubtWarning(doubts)];
+  const doubts = within(found.doubts, names, prefix);
+  const isUnproved = found.maySplitTransactions && names.length > 0;
+  if (options.acceptInDoubt === true) {
+    const listed = doubts.length > 0 ? [inDoubtWarning(doubts)] : [];
+    return isUnproved ? [...listed, SPLIT_TRANSACTIONS] : listed;
+  }
+  if (doubts.length > 0) {
+    throw mismatch(
+      `${describeDoubts(doubts)}: list them with \`titan backup in-doubt\`, and restore with --accept-in-doubt`,
+    );
+  }
+  if (!isUnproved) return [];
   throw mismatch(
-    `${describeDoubts(doubts)}: list them with \`titan backup in-doubt\`, and restore with --accept-in-doubt`,
+    "this stale backup is unproved, so any transaction may be partial: take it again, or restore it with --accept-in-doubt",
   );
 }
 

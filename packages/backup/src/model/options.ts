@@ -68,20 +68,23 @@ export interface BackupOptions extends TransferOptions {
 }
 
 export interface RestoreOptions extends TransferOptions {
+  /** `false` lets an unencrypted cluster take the data of one that was encrypted at rest. @default refused */
+  readonly encryption?: false | undefined;
   /**
    * With `"deadline"`, keys expire when they would have in the original cluster. With
    * `"remaining"`, they get the time that they had left at the backup. @default "deadline"
    */
   readonly ttl?: "deadline" | "remaining" | undefined;
-  /** New fencing tokens exceed this one, whatever the clocks say. @default none */
+  /** New fencing tokens exceed this one, whatever the clocks say. Needed if they are behind. @default none */
   readonly minToken?: number | undefined;
   /** With `false`, too little estimated disk space only causes a warning. @default true */
   readonly spaceCheck?: boolean | undefined;
-  /** Restores a stale backup although it lists transactions in doubt. @default false */
+  /** Restores a stale backup although transactions may be partial. @default false */
   readonly acceptInDoubt?: boolean | undefined;
   /**
    * Restores a backup or a moment although a restore into its cluster was unfinished at that time,
-   * and a backup that is unordered because the disks were full. @default false
+   * or although it is unordered or incomplete. Below feature level 12, it also accepts that the
+   * keyspaces serve during the restore. @default false
    */
   readonly acceptPartial?: boolean | undefined;
   /**
@@ -108,7 +111,8 @@ export interface RestoreOptions extends TransferOptions {
   readonly existing?: "keep" | "replace" | undefined;
   /**
    * With `"replace"`, continues although the backup has no keys there, is incomplete, or is older
-   * than the moment that was asked for.
+   * than the moment that was asked for. With `at` or `agoMs`, continues although the backup's clocks
+   * disagree about that moment.
    * @default false
    */
   readonly force?: boolean | undefined;

@@ -50,6 +50,16 @@ export function sharesRun(site: CurrentSite, earlier: BackupSite): boolean {
   return earlier.runs.some((run) => site.runs.includes(run));
 }
 
+/** Whether any node may have been restarted or removed since the record. */
+export function hasRestarted(site: CurrentSite, earlier: BackupSite): boolean {
+  // The first run is that of the responding node. The others are from the cluster map, where a node
+  // that has just started may not have replaced its own yet.
+  const [own, ...members] = earlier.runs;
+  if (own === undefined || members.some((run) => !site.runs.includes(run))) return true;
+  if (own === site.runs[0]) return false;
+  return members.length === 0 || site.record.wallMs - site.uptimeMs > earlier.wallMs;
+}
+
 /** Whether no majority of the recorded nodes is still at its address. */
 export function isElsewhere(site: CurrentSite, { addresses }: BackupSite): boolean {
   const { length: kept } = addresses.filter((address) => site.addresses.includes(address));

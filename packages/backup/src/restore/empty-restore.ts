@@ -12,15 +12,27 @@ import {
 import { toRestoredKey } from "./restore-changes.js";
 import { checkLimits, type PlannedWrites } from "./restore-limits.js";
 import { endWrites, inspectTarget, RestorePipeline } from "./restore-pipeline.js";
-import { BATCHES_PER_CHECKPOINT, type Checkpoint, NO_PROGRESS } from "./restore-progress.js";
+import {
+  BATCHES_PER_CHECKPOINT,
+  type Checkpoint,
+  canClose,
+  NO_PROGRESS,
+} from "./restore-progress.js";
 import {
   type AccessPlan,
+  checkRoles,
   missingGrants,
   planAccess,
   protectionWarnings,
   restoreAccess,
 } from "./restore-protection.js";
-import { choose, hasPrefix, type RestoreSource, sourceWarnings } from "./restore-source.js";
+import {
+  checkComplete,
+  choose,
+  hasPrefix,
+  type RestoreSource,
+  sourceWarnings,
+} from "./restore-source.js";
 import {
   checkUndropped,
   newestKeyspace,
@@ -76,11 +88,16 @@ export async function restoreIntoEmpty(
 async function prepare(job: Job) {
   const { calls, source, plan, target, options, cluster, resumed } = job;
   const { settings } = source;
+  checkComplete(source, plan, options);
+  const weaker = protectionWarnings(settings, cluster.status, options.encryption);
+  // Keyspaces that an interrupted run has left open are best completed.
+  if (resumed === undefined) await canClose(calls, options);
   const access = await planAccess(calls, settings, cluster.status, {
     access: options.access,
     isWholeCluster: plan.isWholeCluster,
     mayBeUnconfirmed: options.resume === true && resumed === undefined,
   });
+  await checkRoles(calls, access);
   const mayExist = resumed === undefined ? 0 : BATCHES_PER_CHECKPOINT + BATCHES_IN_FLIGHT.most;
   const [expected, filled] = [{ ...(resumed ?? NO_PROGRESS) }, new Set<string>()];
   async function* preview(): AsyncGenerator<PlannedWrites> {
@@ -104,7 +121,7 @@ async function prepare(job: Job) {
     ...tight,
     ...access.warnings,
     ...(accessMode === "off" ? [] : await missingGrants(calls, settings, names, importsRoles)),
-    ...protectionWarnings(settings, cluster.status),
+    ...weaker,
     ...target.warnings,
     ...omissions(job),
     ...sourceWarnings(source, plan),

@@ -41,7 +41,8 @@ test.each([
   async (name, idleMs, more, reason) => {
     await expect(replace(name, idleMs, more, {})).rejects.toThrow(new RegExp(`${reason}.*--force`));
     await expect(replace(name, idleMs, more, { force: true })).rejects.toThrow(PASSED);
-    await expect(replace(name, idleMs, more, { existing: "keep" })).rejects.toThrow(PASSED);
+    const keep = { existing: "keep", acceptPartial: "incomplete" in more } as const;
+    await expect(replace(name, idleMs, more, keep)).rejects.toThrow(PASSED);
   },
 );
 
@@ -56,4 +57,11 @@ test("restoring a keyspace that is missing at the chosen time fails and suggests
   await expect(replace("dropped", 0, {}, {})).rejects.toThrow(
     /no keyspace "dropped" at 1970\S+ pass --at .* shop, carts/,
   );
+});
+
+test("an incomplete keyspace needs acceptPartial, unless the backup is stale", async () => {
+  const [more, keep] = [{ incomplete: ["carts"] }, { existing: "keep" } as const];
+  await expect(replace("carts", 60_000, more, keep)).rejects.toThrow("--accept-partial");
+  await expect(replace("shop", 60_000, more, keep)).rejects.toThrow(PASSED);
+  await expect(replace("carts", 60_000, { ...more, stale: true }, keep)).rejects.toThrow(PASSED);
 });

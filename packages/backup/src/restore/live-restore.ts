@@ -24,9 +24,10 @@ import {
 } from "./live-comparison.js";
 import { checkLimits, type PlannedWrites } from "./restore-limits.js";
 import { endWrites, inspectTarget, RestorePipeline } from "./restore-pipeline.js";
-import { missingGrants, protectionWarnings } from "./restore-protection.js";
+import { exposureOf, missingGrants, protectionWarnings } from "./restore-protection.js";
 import {
   type Chosen,
+  checkComplete,
   choose,
   incompleteWarnings,
   type RestoreSource,
@@ -144,7 +145,7 @@ function checkChoice(source: RestoreSource, chosen: Chosen, options: RestoreOpti
       `--into takes a name of 1 to 64 of a-z, 0-9, "-" and "_" that begins with a letter, not ${JSON.stringify(into)}`,
     );
   }
-  if (existing !== "replace") return;
+  if (existing !== "replace") return checkComplete(source, chosen, options);
   if (keyspaces === undefined && (names.length !== 1 || chosen.prefix.length === 0)) {
     throw mismatch(
       `--replace deletes keys, so it must be limited to a keyspace or a prefix: ${which}`,
@@ -164,7 +165,7 @@ function checkChoice(source: RestoreSource, chosen: Chosen, options: RestoreOpti
   const [problem] = [...incompleteWarnings(source, chosen), ...outdated];
   if (problem === undefined || options.force) return;
   throw mismatch(
-    `${problem}. --replace would also undo the writes that the backup lacks: use --only-missing or --into, or accept that with --force`,
+    `${problem}. --replace would also undo the writes that the backup lacks: choose another backup or moment, or accept that with --force`,
   );
 }
 
@@ -236,9 +237,10 @@ async function targetsOf(
 }
 
 function accessWarnings({ source: { settings }, options }: Job, status: GetStatusResponse) {
-  const warnings = protectionWarnings(settings, status);
-  if (settings.protection?.accessMode !== "on" || status.accessMode === "on") return warnings;
-  const problem = "access control was on in the original cluster and is not here";
+  const warnings = protectionWarnings(settings, status, options.encryption);
+  const exposure = exposureOf(settings, status);
+  if (exposure === undefined) return warnings;
+  const problem = `${exposure} and is not here`;
   if (options.access === false)
     return [`${problem}: the restored keys are unprotected`, ...warnings];
   throw mismatch(

@@ -75,7 +75,10 @@ async function momentSource(
   atMs: number | undefined,
   options: RestoreOptions,
 ): Promise<RestoreSource> {
-  const { cut, catalog, base } = await planner.plan(atMs ?? "latest");
+  const { cut, catalog, base, asOfMs } = await planner.plan(atMs ?? "latest");
+  // A resumed restore of the latest moment has an `atMs`, but nobody has asked for that time.
+  const isAsked = atMs !== undefined && (options.at ?? options.agoMs) !== undefined;
+  const skew = isAsked ? acceptSkew(asOfMs - atMs, options) : [];
   const restoredAt = isoOf(cut.timeMs);
   checkKeyspaces(catalog.keyspaces, options, restoredAt);
   const chosen = choose({ manifest: base.manifest, keyspaces: catalog.keyspaces }, options);
@@ -108,7 +111,7 @@ async function momentSource(
     warnings: [
       ...fallbacks,
       ...lagWarnings(plan, askedMs, Math.min(MAX_LAG_MS, cut.intervalMs + STALL_MS)),
-      ...clockWarnings(plan, atMs ?? Infinity),
+      ...skew,
       ...copies,
     ],
     isHalfRestored: catalog.isRestoring === true,
@@ -161,15 +164,19 @@ function lagWarnings({ throughMs }: FeedPlan, atMs: number, toleratedMs: number)
 }
 
 /**
- * Warns if the follower's clock was behind. Its cuts are then dated too early, and may include the
- * write that the user wants to undo.
+ * If the follower's clock was behind, its cuts are dated too early, and may include the write that
+ * the user wants to undo.
+ * @param lateMs how long after the requested time the cut was taken, by a node's clock
+ * @returns a warning in that case, which the caller must have accepted
  */
-function clockWarnings({ asOfMs }: FeedPlan, atMs: number): string[] {
-  if (asOfMs - atMs <= MAX_SKEW_MS) return [];
-  const [time, seconds] = [isoOf(asOfMs), Math.ceil((asOfMs - atMs) / 1000)];
-  return [
-    `the follower's clock was behind: by a node's clock, this moment is ${time}, ${seconds} s later than requested`,
-  ];
+function acceptSkew(lateMs: number, { force }: RestoreOptions): string[] {
+  if (lateMs <= MAX_SKEW_MS) return [];
+  const seconds = Math.ceil(lateMs / 1000);
+  const problem = `the follower's clock was behind: by a node's clock, this moment is ${seconds} s later than requested`;
+  if (force === true) return [problem];
+  throw mismatch(
+    `${problem}. Pass --force, and unless that node's clock was wrong, make --at ${seconds} s earlier`,
+  );
 }
 
 function quorumWarning(

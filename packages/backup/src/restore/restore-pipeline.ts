@@ -19,7 +19,7 @@ import type { ClusterCapacity, GetStatusResponse, KeyspaceQuota } from "@titan/p
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import { mismatch, partlyRestored, superseded } from "../model/errors.js";
 import type { RestoreOptions, RestoreResult } from "../model/options.js";
-import { latestNodeTime, raiseRevisions } from "./restore-revisions.js";
+import { latestNodeTime, revisionFloorOf, savedRevision } from "./restore-revisions.js";
 import type { RestoreSource } from "./restore-source.js";
 import { currentKeyspaces } from "./restore-target.js";
 import { type Position, type Scope, SteppedWriter } from "./stepped-writer.js";
@@ -78,11 +78,17 @@ export class RestorePipeline {
     return writer;
   }
 
+  /** Raises the cluster's revisions. It is safe to repeat. */
   async raiseRevisions(): Promise<void> {
+    const revisionFloor = this.#revisionFloor();
+    await this.calls.write("restoreEntries", { keyspace: "", entries: [], revisionFloor });
+  }
+
+  /** @throws BackupError `BACKUP_MISMATCH` if fencing tokens could repeat */
+  #revisionFloor(): number {
     const { calls, source, options, cluster } = this;
-    const nodeTimeMs = latestNodeTime(cluster.status, cluster.wallMs);
-    const warning = await raiseRevisions(calls, source, nodeTimeMs, options.minToken);
-    if (warning !== undefined) await this.warn(warning);
+    const nowMs = Math.max(calls.wallMs(), latestNodeTime(cluster.status, cluster.wallMs));
+    return revisionFloorOf(savedRevision(source), nowMs, options.minToken);
   }
 
   /** Carries out a plan, unless this is a dry run. Only `write` may change keys. */
@@ -94,6 +100,8 @@ export class RestorePipeline {
     const { calls, source, options, cluster, warnings } = this;
     const [{ manifest, moment }, { accessMode }] = [source, cluster.status];
     const result = { manifest, keptAccess: [], accessMode, warnings, ...moment, ...planned };
+    // Clocks that are behind are refused before the first write, and in a dry run.
+    this.#revisionFloor();
     if (options.dryRun) return { ...result, dryRun: true };
     const writer = await open();
     try {

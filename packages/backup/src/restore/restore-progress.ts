@@ -8,7 +8,8 @@
 
 import { type ClusterCalls, hasReason } from "../model/cluster-calls.js";
 import { isClientError } from "../model/connection.js";
-import { BackupError } from "../model/errors.js";
+import { BackupError, mismatch } from "../model/errors.js";
+import type { RestoreOptions } from "../model/options.js";
 
 export interface Checkpoint {
   /** The number of the backup's entries that have been processed, whether selected or not. */
@@ -107,8 +108,20 @@ export class RestoreProgress<Saved extends object = Checkpoint> {
 }
 
 /** @returns undefined if the cluster cannot close keyspaces, because it is below feature level 12 */
-export async function nextKeyspaceId(calls: ClusterCalls): Promise<number | undefined> {
+async function nextKeyspaceId(calls: ClusterCalls): Promise<number | undefined> {
   return (await calls.read("restoreEntries", WITH_KEYSPACES)).current?.nextId;
+}
+
+/**
+ * Whether the cluster can close the keyspaces of a restore.
+ * @throws BackupError `BACKUP_MISMATCH` if it cannot, unless `options` accept that
+ */
+export async function canClose(calls: ClusterCalls, options: RestoreOptions): Promise<boolean> {
+  if ((await nextKeyspaceId(calls)) !== undefined) return true;
+  if (options.acceptPartial === true) return false;
+  throw mismatch(
+    "below feature level 12, the keyspaces would serve a part of their keys during the restore: finish the upgrade, or keep applications away and pass --accept-partial",
+  );
 }
 
 export function restoreStateOf(error: unknown): string | undefined {

@@ -1,5 +1,5 @@
 /**
- * Restores the original cluster's access control, and warns of any protection that stays weaker.
+ * Restores the original cluster's access control, and refuses to expose keys that it protected.
  */
 
 import type { GetStatusResponse } from "@titan/proto";
@@ -37,7 +37,8 @@ export async function planAccess(
 ): Promise<AccessPlan> {
   const original = settings.protection?.accessMode;
   const isOpen = status.accessMode !== "on";
-  const wouldExpose = original === "on" && isOpen;
+  const exposure = exposureOf(settings, status);
+  const wouldExpose = exposure !== undefined;
   // A partial restore must not shut out the clients of a cluster that is in use.
   const isUnused = status.cluster?.shards.every(({ keys }) => keys === 0) === true;
   const withUsers = access ?? (isWholeCluster || (wouldExpose && isUnused));
@@ -46,10 +47,10 @@ export async function planAccess(
   const obstacle = await obstacleToEnabling(calls, rules, status);
   let mode: AccessPlan["mode"];
   if (wouldExpose && access === false) {
-    warnings.push(`access control was on in the original cluster and is not here: ${EXPOSED}`);
+    warnings.push(`${exposure} and is not here: ${EXPOSED}`);
   } else if (wouldExpose && obstacle !== undefined) {
     throw mismatch(
-      `access control was on in the original cluster, and the restore cannot enable it here: ${obstacle}. ` +
+      `${exposure}, and the restore cannot enable it here: ${obstacle}. ` +
         "You can run titan access enable first, or restore the keys unprotected with --no-access",
     );
   } else if (original === "on") {
@@ -63,6 +64,19 @@ export async function planAccess(
     warnings.push(`this backup does not record whether access control was on: ${effect}`);
   }
   return { rules, mode, warnings };
+}
+
+/** @returns why the keys need access control, if they do and this cluster has none */
+export function exposureOf(
+  { access, protection }: ClusterSettings,
+  { accessMode }: GetStatusResponse,
+): string | undefined {
+  if (accessMode === "on") return undefined;
+  const original = protection?.accessMode;
+  if (original === "on") return "access control was on in the original cluster";
+  if (original !== undefined || parseRules(Buffer.from(access, "base64")).users.length === 0)
+    return undefined;
+  return "the backup has users, so access control may have been on in the original cluster";
 }
 
 function userWarnings({ access, protection }: ClusterSettings, rules: Uint8Array): string[] {
@@ -110,6 +124,31 @@ interface Rules {
 /** The prefix is in hex digits. */
 type Grant = Record<"permission" | "keyspace" | "prefix", string>;
 
+function parseRules(json: Uint8Array): Rules {
+  return JSON.parse(Buffer.from(json).toString() || '{"users":[],"roles":[]}') as Rules;
+}
+
+/**
+ * An import keeps the cluster's own roles, and gives them to the restored users by name.
+ * @throws BackupError `BACKUP_MISMATCH` if a restored user would gain a grant in that way
+ */
+export async function checkRoles(calls: ClusterCalls, { rules }: AccessPlan): Promise<void> {
+  const saved = parseRules(rules);
+  if (saved.users.length === 0) return;
+  const present = parseRules((await calls.read("exportAccess", {})).rules);
+  const names = new Set(present.users.map(({ name }) => name));
+  const added = saved.users.filter(({ name }) => !names.has(name));
+  for (const { name, grants } of saved.roles) {
+    const user = added.find(({ roles }) => roles.includes(name));
+    const here = present.roles.find((one) => one.name === name)?.grants ?? [];
+    const gained = here.find((grant) => !grants.some((one) => covers(one, grant)));
+    if (user === undefined || gained === undefined) continue;
+    throw mismatch(
+      `role ${name} allows more here than in the backup (${gained.permission} in keyspace ${gained.keyspace}), and the restored user ${user.name} would gain that: revoke it, create that user first, or restore no users with --no-access`,
+    );
+  }
+}
+
 /**
  * Returns warnings about missing grants, which are removed when a keyspace is dropped. A restore
  * does not add them, because it cannot tell them from grants that were revoked on purpose.
@@ -122,9 +161,8 @@ export async function missingGrants(
   names: ReadonlyMap<string, string>,
   importsRoles = false,
 ): Promise<string[]> {
-  const parse = (json: Buffer): Rules => JSON.parse(json.toString() || '{"users":[],"roles":[]}');
-  const saved = parse(Buffer.from(access, "base64"));
-  const { roles } = parse(Buffer.from((await calls.read("exportAccess", {})).rules));
+  const saved = parseRules(Buffer.from(access, "base64"));
+  const { roles } = parseRules((await calls.read("exportAccess", {})).rules);
   if (access === "") {
     const granted = new Set(roles.flatMap(({ grants }) => grants.map((one) => one.keyspace)));
     const list = [...names.values()].filter((name) => !granted.has(name)).join(", ");
@@ -161,12 +199,22 @@ const SAFEGUARDS = [
   ["requiresClientCertificates", "mandatory client certificates (--tls-client-auth)"],
 ] as const;
 
-/** Warns of weaker protection in the nodes' own settings, which a restore cannot change. */
+/**
+ * Warns of weaker protection in the nodes' own settings, which a restore cannot change.
+ * @throws BackupError `BACKUP_MISMATCH` if encrypted data would be stored in the clear, unless
+ *   `encryption` is false
+ */
 export function protectionWarnings(
   { protection }: ClusterSettings,
   status: GetStatusResponse,
+  encryption: false | undefined,
 ): string[] {
   const here = protectionOf(status);
+  if (protection?.encrypted === true && here.encrypted !== true && encryption !== false) {
+    throw mismatch(
+      "the original cluster was encrypted at rest, and this one is not: start its nodes with --encryption-key-file, or accept that with --no-encryption (SDK: encryption: false)",
+    );
+  }
   const lacking = SAFEGUARDS.filter(([field]) => here[field] !== true);
   const warnings = lacking
     .filter(([field]) => protection?.[field] === true)

@@ -6,8 +6,14 @@
  */
 
 import type { GetStatusResponse } from "@titan/proto";
-import type { ClusterCalls } from "../model/cluster-calls.js";
+import { mismatch } from "../model/errors.js";
 import type { RestoreSource } from "./restore-source.js";
+
+/** The original cluster's highest revision, and when it was recorded. */
+interface Saved {
+  readonly highest: number;
+  readonly savedAtMs: number;
+}
 
 const REVISIONS_PER_MS = 1_000;
 /**
@@ -15,8 +21,7 @@ const REVISIONS_PER_MS = 1_000;
  * revisions.
  */
 const FALLBACK_GAP = 2 ** 40;
-const ADVICE = "reset the highest token that each fenced resource remembers";
-/** The clocks of the old cluster may be this far ahead without a warning. */
+/** The clocks of the old cluster may be this far ahead without a refusal. */
 const TOLERANCE_MS = 60_000;
 /** The server's limit on revisions, less one. */
 const MAX_MIN_TOKEN = 8e15 - 1;
@@ -32,38 +37,27 @@ export function latestNodeTime({ cluster }: GetStatusResponse, ownMs = 0): numbe
   return ownMs + Math.max(0, ...offsets);
 }
 
-/**
- * Raises the cluster's revisions. It is safe to repeat.
- * @returns a warning if tokens can still decrease
- */
-export async function raiseRevisions(
-  calls: ClusterCalls,
-  { manifest: { shards, startedAt }, revision: reached }: RestoreSource,
-  nodeTimeMs: number,
-  minToken: number | undefined,
-): Promise<string | undefined> {
-  const highest = Math.max(reached, ...shards.map(({ revision }) => revision));
-  const saved = { highest, savedAtMs: Date.parse(startedAt) };
-  const nowMs = Math.max(calls.wallMs(), nodeTimeMs);
-  const { revisionFloor, warning } = revisionFloorOf(saved, nowMs, minToken);
-  await calls.write("restoreEntries", { keyspace: "", entries: [], revisionFloor });
-  return warning;
+export function savedRevision({ manifest: { shards, startedAt }, revision }: RestoreSource): Saved {
+  const highest = Math.max(revision, ...shards.map((shard) => shard.revision));
+  return { highest, savedAtMs: Date.parse(startedAt) };
 }
 
 /**
  * Computes the revision from which a restored cluster continues.
- * @param saved the original cluster's highest revision, and when it was recorded
+ * @throws BackupError `BACKUP_MISMATCH` if the clocks are behind, and there is no `minToken`
  */
 export function revisionFloorOf(
-  { highest, savedAtMs }: { readonly highest: number; readonly savedAtMs: number },
+  { highest, savedAtMs }: Saved,
   nowMs: number,
   minToken: number | undefined,
-): { readonly revisionFloor: number; readonly warning?: string } {
+): number {
   const byClock = nowMs * REVISIONS_PER_MS;
-  const estimate = byClock > highest ? byClock : highest + FALLBACK_GAP;
-  const revisionFloor = Math.max(estimate, (minToken ?? 0) + 1);
   const isBehind = byClock <= highest || nowMs + TOLERANCE_MS < savedAtMs;
-  if (!isBehind || minToken !== undefined) return { revisionFloor };
-  const warning = `every clock is behind that of the backup or of an earlier restore: if this cluster's data was restored before, fencing tokens may repeat, so ${ADVICE}`;
-  return { revisionFloor, warning };
+  if (isBehind && minToken === undefined) {
+    throw mismatch(
+      "every clock is behind that of the backup or of an earlier restore, so fencing tokens could repeat: correct the clocks, or pass the highest token that a fenced resource has seen as --min-token (0 if there is none)",
+    );
+  }
+  const estimate = byClock > highest ? byClock : highest + FALLBACK_GAP;
+  return Math.max(estimate, (minToken ?? 0) + 1);
 }

@@ -2,7 +2,7 @@
 
 import type { KeyValue } from "@titan/proto";
 import { HALF_RESTORED } from "../continuous/timeline.js";
-import { incompleteWarning, SPLIT_TRANSACTIONS } from "../format/records.js";
+import { incompleteWarning } from "../format/records.js";
 import { acceptDoubts } from "../format/rescue.js";
 import type { Chain } from "../format/verify.js";
 import type { ClusterSettings } from "../model/cluster-calls.js";
@@ -69,18 +69,14 @@ function acceptDisorder({ ordered, stale }: BackupManifest, options: RestoreOpti
 /** @throws BackupError `BACKUP_MISMATCH` for transactions in doubt or a disorder that `options` do not accept */
 export function backupSource(chain: Chain, options: RestoreOptions): RestoreSource {
   const { manifest, settings, tally } = chain;
-  const inDoubt = acceptDoubts(manifest, tally.doubts, options);
+  const inDoubt = acceptDoubts(manifest, tally, options);
   const unordered = acceptDisorder(manifest, options);
   return {
     manifest,
     keyspaces: manifest.keyspaces,
     settings,
     revision: Math.max(0, ...manifest.shards.map(({ revision }) => revision)),
-    warnings: [
-      ...inDoubt,
-      ...unordered,
-      ...(tally.maySplitTransactions ? [SPLIT_TRANSACTIONS] : []),
-    ],
+    warnings: [...inDoubt, ...unordered],
     isHalfRestored: manifest.duringRestore === true,
     async *pages() {
       for await (const { keyspaceId, pin, entries } of chain.pages()) {
@@ -116,6 +112,20 @@ export function hasPrefix(key: Uint8Array, prefix: Buffer): boolean {
 export function sourceWarnings(source: RestoreSource, chosen: Chosen): string[] {
   const accepted = source.isHalfRestored ? [HALF_RESTORED] : [];
   return [...incompleteWarnings(source, chosen), ...accepted, ...source.warnings];
+}
+
+/** @throws BackupError `BACKUP_MISMATCH` if a chosen quorum keyspace may lack writes, unless `options` accept that */
+export function checkComplete(
+  source: RestoreSource,
+  chosen: Chosen,
+  options: RestoreOptions,
+): void {
+  const [problem] = incompleteWarnings(source, chosen);
+  // The maker of a stale backup has accepted missing writes.
+  if (problem === undefined || source.manifest.stale || options.acceptPartial === true) return;
+  throw mismatch(
+    `${problem}: choose another backup or moment, or restore it as it is with --accept-partial`,
+  );
 }
 
 export function incompleteWarnings({ manifest }: RestoreSource, { keyspaces }: Chosen): string[] {

@@ -4,6 +4,7 @@ import { checkOptions } from "@titan/platform";
 import { type Feed, openFeed } from "../continuous/feed.js";
 import { isFeed } from "../continuous/location.js";
 import { HALF_RESTORED } from "../continuous/timeline.js";
+import { checkEncryptionOptions } from "../create/encryption-guard.js";
 import { findManifest } from "../format/sources.js";
 import { openChain } from "../format/verify.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
@@ -28,6 +29,7 @@ import { backupSource, type RestoreSource } from "./restore-source.js";
 
 const OPTIONS = {
   ...TRANSFER_OPTIONS,
+  encryption: true,
   ttl: true,
   minToken: true,
   spaceCheck: true,
@@ -111,6 +113,7 @@ function checkRestoreOptions(options: RestoreOptions): void {
     "bypassCollections",
   ]);
   checkMinToken(options.minToken);
+  checkEncryptionOptions({ encryption: options.encryption });
   if (at !== undefined && (typeof at === "string" || !(new Date(at).getTime() > 0))) {
     throw new TypeError("at must be a valid Date, or milliseconds since the Unix epoch");
   }
@@ -119,8 +122,8 @@ function checkRestoreOptions(options: RestoreOptions): void {
   }
   if (at !== undefined && agoMs !== undefined) throw new TypeError("pass at or agoMs, not both");
   if (into !== undefined && typeof into !== "string") throw new TypeError("into must be a string");
-  if (options.force && options.existing !== "replace") {
-    throw new TypeError('force needs existing: "replace"');
+  if (options.force && options.existing !== "replace" && (at ?? agoMs) === undefined) {
+    throw new TypeError('force needs existing: "replace", at or agoMs');
   }
   if (isLive(options) && options.access === true) {
     throw new TypeError("a restore with existing or into does not restore users: omit access");

@@ -12,6 +12,7 @@ import { backoffMs, checkOptions, reasonOf } from "@titan/platform";
 import type { GetStandbyResponse } from "@titan/proto";
 import { type Feed, openFeed } from "../continuous/feed.js";
 import { isFeed } from "../continuous/location.js";
+import { checkEncryptionOptions } from "../create/encryption-guard.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
 import { type ClusterConnection, isClientError } from "../model/connection.js";
 import { Denials } from "../model/denials.js";
@@ -36,6 +37,8 @@ export interface StandbyOptions
    * protected keys readable. @default true
    */
   readonly access?: boolean | undefined;
+  /** `false` lets an unencrypted standby follow a primary that is encrypted at rest. @default refused */
+  readonly encryption?: false | undefined;
 }
 
 export interface FollowRestoreOptions extends StandbyOptions {
@@ -60,6 +63,7 @@ export const STANDBY_OPTIONS = {
   timeoutMs: true,
   onWarning: true,
   access: true,
+  encryption: true,
 } as const;
 
 const OPTIONS = { ...STANDBY_OPTIONS, pollMs: true, onProgress: true } as const;
@@ -104,6 +108,7 @@ export async function followRestore(
   options: FollowRestoreOptions = {},
 ): Promise<"stopped" | "promoted"> {
   checkOptions(options, OPTIONS, "followRestore()");
+  checkEncryptionOptions({ encryption: options.encryption });
   const { pollMs = DEFAULT_POLL_MS, signal } = options;
   if (!Number.isInteger(pollMs) || pollMs < 1 || pollMs > MAX_POLL_MS)
     throw new RangeError(`pollMs must be an integer from 1 to ${MAX_POLL_MS}`);
@@ -185,6 +190,7 @@ class Restorer {
       loader = new StandbyLoader(await this.#withRetries(claim), feed, {
         location: this.#location,
         access: this.#options.access,
+        encryption: this.#options.encryption,
         warn: (message) => this.#warn(message),
         onLoading: () => this.#report("loading"),
       });

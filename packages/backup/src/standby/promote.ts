@@ -14,6 +14,7 @@ import type { GetStandbyResponse, Promotion, StandbyProgress } from "@titan/prot
 import { Feed, openFeed, openStore } from "../continuous/feed.js";
 import { HALF_RESTORED } from "../continuous/timeline.js";
 import type { FeedCut } from "../continuous/types.js";
+import { checkEncryptionOptions } from "../create/encryption-guard.js";
 import { needsQuorumBase } from "../format/quorum-state.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
 import type { ClusterConnection } from "../model/connection.js";
@@ -37,7 +38,7 @@ export interface PromoteOptions extends StandbyOptions {
   readonly force?: boolean | undefined;
   /** Promotes a standby that may lack keys, or have partial transactions. @default false */
   readonly acceptPartial?: boolean | undefined;
-  /** New fencing tokens exceed this one, whatever the clocks say. @default none */
+  /** New fencing tokens exceed this one, whatever the clocks say. Needed if they are behind. @default none */
   readonly minToken?: number | undefined;
 }
 
@@ -92,6 +93,7 @@ export async function promote(
 ): Promise<PromoteResult> {
   checkOptions(options, OPTIONS, "promote()");
   checkMinToken(options.minToken);
+  checkEncryptionOptions({ encryption: options.encryption });
   checkBooleans(options, ["primaryIsStopped", "force", "acceptPartial"]);
   const calls = new ClusterCalls(connection, options);
   const warnings: string[] = [];
@@ -178,6 +180,7 @@ async function openRecorded(
 async function promoteIn(term: StandbyTerm, job: Job): Promise<Promotion> {
   const { calls, options, warn, given, recorded } = job;
   let progress = term.inherited;
+  let revisionFloor: number;
   try {
     if (recorded !== undefined) {
       const loader = loaderOf(term, recorded, job);
@@ -202,12 +205,13 @@ async function promoteIn(term: StandbyTerm, job: Job): Promise<Promotion> {
     checkRestored(progress, options);
     if (progress?.partial === false && job.lastCut)
       await checkReached(calls, progress, job.lastCut);
+    revisionFloor = await floorAfter(progress, job);
   } catch (error) {
     // If this fails too, restorers wait until the promotion is repeated.
     if (!isSuperseded(error)) await term.release().catch(() => {});
     throw error;
   }
-  const { revision = 0, copy, applied, isRestoring } = positionOf(progress) ?? {};
+  const { copy, applied, isRestoring } = positionOf(progress) ?? {};
   if (isRestoring) await warn(HALF_RESTORED);
   const { momentMs = 0 } = progress ?? {};
   if (given === undefined && momentMs > 0)
@@ -221,16 +225,18 @@ async function promoteIn(term: StandbyTerm, job: Job): Promise<Promotion> {
     await warn(
       `the quorum keyspaces (${quorum.join(", ")}) are from a copy begun at ${copy.startedAt}`,
     );
-  const status = await calls.read("getStatus", {});
-  const { revisionFloor, warning } = revisionFloorOf(
-    { highest: revision, savedAtMs: momentMs },
-    Math.max(calls.wallMs(), latestNodeTime(status, (await readStandby(calls)).wallMs)),
-    options.minToken,
-  );
-  if (warning !== undefined) await warn(warning);
   const acceptPartial = options.acceptPartial === true;
   const request = { term: term.number, acceptPartial, revisionFloor };
   return (await calls.write("promoteStandby", request)).promotion as Promotion;
+}
+
+async function floorAfter(progress: StandbyProgress | undefined, { calls, options }: Job) {
+  const status = await calls.read("getStatus", {});
+  return revisionFloorOf(
+    { highest: positionOf(progress)?.revision ?? 0, savedAtMs: progress?.momentMs ?? 0 },
+    Math.max(calls.wallMs(), latestNodeTime(status, (await readStandby(calls)).wallMs)),
+    options.minToken,
+  );
 }
 
 async function quorumNames(calls: ClusterCalls): Promise<string[]> {
@@ -264,7 +270,8 @@ function loaderOf(
   { options, warn }: Job,
   saved = term.inherited,
 ): StandbyLoader {
-  return new StandbyLoader(term, feed, { location, access: options.access, warn }, saved);
+  const { access, encryption } = options;
+  return new StandbyLoader(term, feed, { location, access, encryption, warn }, saved);
 }
 
 /** Applies all closed deltas and the newest copy of the quorum keyspaces. */

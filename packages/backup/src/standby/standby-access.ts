@@ -7,6 +7,7 @@
 import type { StandbyCatalog } from "@titan/proto";
 import type { FeedCatalog } from "../continuous/types.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
+import type { RestoreOptions } from "../model/options.js";
 import { planAccess, protectionWarnings } from "../restore/restore-protection.js";
 
 export function toStandbyCatalog(
@@ -28,12 +29,12 @@ export function toStandbyCatalog(
 export async function checkProtection(
   calls: ClusterCalls,
   { settings }: FeedCatalog,
-  access: boolean | undefined,
+  { access, encryption }: Pick<RestoreOptions, "access" | "encryption">,
 ): Promise<string[]> {
   const status = await calls.read("getStatus", {});
   const choice = { access, isWholeCluster: true, mayBeUnconfirmed: false };
   if (status.accessMode !== "on") await planAccess(calls, settings, status, choice);
-  return protectionWarnings(settings, status);
+  return protectionWarnings(settings, status, encryption);
 }
 
 /**

@@ -65,6 +65,7 @@ interface LoaderOptions {
   /** The backup's location, as the caller gave it. */
   readonly location: string | BackupStorage | undefined;
   readonly access: boolean | undefined;
+  readonly encryption: false | undefined;
   readonly warn: (message: string) => unknown;
   readonly onLoading?: () => unknown;
 }
@@ -263,7 +264,7 @@ export class StandbyLoader {
   async #reload(): Promise<Advance> {
     const feed = this.#feed;
     const { calls } = this.#term;
-    const { access, warn } = this.#options;
+    const { warn } = this.#options;
     const planner = await feed.planner(new Map());
     const plan = await planner.plan("latest").catch(async (error: unknown) => {
       if (this.#momentMs > 0 && isDamage(error)) await warn(error.message);
@@ -271,7 +272,7 @@ export class StandbyLoader {
     });
     if (plan === undefined || !(await this.#gainsFrom(plan))) return "blocked";
     const isFirst = this.#position === undefined;
-    const warnings = isFirst ? await checkProtection(calls, plan.catalog, access) : [];
+    const warnings = isFirst ? await checkProtection(calls, plan.catalog, this.#options) : [];
     if (this.#momentMs > 0) warnings.push(RELOADING);
     const omission = selectionWarning(feed.identity);
     if (omission !== undefined) warnings.push(omission);
@@ -339,8 +340,9 @@ export class StandbyLoader {
     const { calls } = this.#term;
     const isNew = catalog !== this.#catalog;
     // This check comes first, so that a refusal leaves the standby consistent.
-    if (isNew && catalog.settings.protection?.accessMode === "on")
-      await checkProtection(calls, catalog, this.#options.access);
+    const { accessMode, encrypted } = catalog.settings.protection ?? {};
+    if (isNew && (accessMode === "on" || encrypted === true))
+      await checkProtection(calls, catalog, this.#options);
     this.#position = position;
     const progress = {
       primaryClusterId: this.#feed.identity.clusterId,
