@@ -1,6 +1,7 @@
-/** A node that stops trusting a CA keeps no Raft connection that may have relied on it. */
+/** A node keeps no Raft connection that may rely on a removed CA or an expired certificate. */
 import { once } from "node:events";
 import { copyFileSync, writeFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { connect } from "node:tls";
@@ -18,10 +19,10 @@ const [old, next] = [
 ];
 const clock = { schedule: () => () => {}, monotonicMs: () => 0 };
 
-async function open(issuer: TestAuthority, tlsCaFile: string): Promise<NodeTls> {
+async function open(issuer: TestAuthority, tlsCaFile: string, wallMs = Date.now): Promise<NodeTls> {
   writeFileSync(tlsCaFile, old.pem + next.pem);
   const settings = settingsSchema.parse({ ...(await issuer.node()), tlsCaFile });
-  return (await openTls(settings, { clock, logger: loggerInto([]) }))!;
+  return (await openTls(settings, { clock, logger: loggerInto([]), files: { readFile, wallMs } }))!;
 }
 
 /** Resolves with both ends of a new connection. */
@@ -54,3 +55,23 @@ test.each(["incoming", "outgoing"])("removing a CA closes an %s connection", asy
   await until(() => ends.every((end) => end.destroyed));
   expect((await link(node, node)).map((end) => end.destroyed)).toEqual([false, false]);
 });
+
+test.each(["incoming", "outgoing"])(
+  "the expiry of the peer's certificate closes an %s connection",
+  async (direction) => {
+    let nowMs = Date.now();
+    const node = await open(next, join(rig.directory, `${direction}-expiry.crt`), () => nowMs);
+    const peer = await open(next, join(rig.directory, `${direction}-expiry-peer.crt`));
+    const ends = await (direction === "incoming" ? link(peer, node) : link(node, peer));
+    const { certificateExpiresAtMs, caExpiresAtMs = Infinity } = peer.stats();
+
+    nowMs = Math.min(certificateExpiresAtMs, caExpiresAtMs);
+    await node.reload();
+    expect(ends.map((end) => end.destroyed)).toEqual([false, false]);
+
+    nowMs += 1;
+    await node.reload();
+    await until(() => ends.every((end) => end.destroyed));
+    expect((await link(node, peer)).map((end) => end.destroyed)).toEqual([false, false]);
+  },
+);

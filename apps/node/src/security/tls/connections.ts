@@ -216,7 +216,7 @@ export class VerifiedConnections {
    *   removed during it
    */
   add(socket: TLSSocket, generation: number, drain: () => void): void {
-    const entry = { generation, untilMs: this.#endOf(socket.getPeerCertificate(true)), drain };
+    const entry = { generation, untilMs: this.endOf(socket.getPeerCertificate(true)), drain };
     this.#entries.add(entry);
     socket.once("close", () => this.#entries.delete(entry));
   }
@@ -238,7 +238,8 @@ export class VerifiedConnections {
     }
   }
 
-  #endOf(leaf: DetailedPeerCertificate): number {
+  /** When a certificate that has just been verified, or one of its issuers, expires. */
+  endOf(leaf: DetailedPeerCertificate): number {
     const chain = new Set([leaf]);
     for (const { issuerCertificate } of chain) chain.add(issuerCertificate ?? leaf);
     // An issuer that has expired already cannot be one that the handshake relied on.

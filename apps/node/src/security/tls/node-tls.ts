@@ -7,7 +7,13 @@ import { setMaxListeners } from "node:events";
 import { readFile } from "node:fs/promises";
 import type { Server, Socket } from "node:net";
 import { addAbortSignal } from "node:stream";
-import { checkServerIdentity, type PeerCertificate, type SecureContext, TLSSocket } from "node:tls";
+import {
+  checkServerIdentity,
+  type DetailedPeerCertificate,
+  type PeerCertificate,
+  type SecureContext,
+  TLSSocket,
+} from "node:tls";
 import { type Clock, reasonOf } from "@titan/platform";
 import { explainHandshake, serverNameIndication } from "@titan/platform/tls";
 import type { TcpSecurity } from "@titan/raft/transport";
@@ -53,6 +59,13 @@ interface DialOptions {
   readonly checkServerIdentity: (host: string, shown: PeerCertificate) => Error | undefined;
 }
 
+/** The Raft connections that this node has opened to one host. */
+interface DialledHost {
+  readonly closer: AbortController;
+  /** The earliest expiry of the certificates that the host has shown. */
+  untilMs: number;
+}
+
 /**
  * The interval at which the files are polled. Unlike `fs.watch`, polling also works with swapped
  * symbolic links and network file systems.
@@ -90,8 +103,9 @@ export class NodeTls {
   readonly #handshakes: Handshakes[] = [];
   readonly #warnedAtMs = new Map<string, number>();
   readonly #verified: VerifiedConnections;
-  /** Closes the open connections of the Raft port, in both directions. */
+  /** Closes the incoming connections of the Raft port, including those in a handshake. */
   #raftConnections = connectionCloser();
+  readonly #dialledHosts = new Map<string, DialledHost>();
   #current: Certificates;
   #hosts: readonly string[] = [];
   #reloading: Promise<void> | undefined;
@@ -167,15 +181,14 @@ export class NodeTls {
   raftSecurity(): TcpSecurity {
     const handshakes = this.#handshakesFor("titan-raft", true);
     return {
-      dialOptions: (host) => {
-        const options = this.dialOptions(host);
-        return options && { ...options, signal: this.#raftConnections.signal };
-      },
+      dialOptions: (host) => this.#raftDialOptions(host),
       explain: ({ message }) => explainDial(message),
       accept: (raw, onReady) =>
         handshakes.accept(addAbortSignal(this.#raftConnections.signal, raw), (socket) => {
           const { nodeRefusal } = checkConnection(socket, this.#settings);
           if (nodeRefusal !== undefined) this.#refusedConnections += 1;
+          else if (socket instanceof TLSSocket)
+            this.#verified.add(socket, this.#verified.generation, () => socket.destroy());
           onReady(socket, nodeRefusal);
         }),
     };
@@ -248,6 +261,36 @@ export class NodeTls {
     this.#cancelReload = undefined;
   }
 
+  /** The transport keeps its sockets to itself, so they are closed by host, through a signal. */
+  #raftDialOptions(host: string): (DialOptions & { readonly signal: AbortSignal }) | undefined {
+    const options = this.dialOptions(host);
+    if (options === undefined) return undefined;
+    const dialled = this.#dialledHosts.get(host) ?? {
+      closer: connectionCloser(),
+      untilMs: Infinity,
+    };
+    this.#dialledHosts.set(host, dialled);
+    return {
+      ...options,
+      signal: dialled.closer.signal,
+      checkServerIdentity: (sent, shown) => {
+        const problem = options.checkServerIdentity(sent, shown);
+        if (problem !== undefined) return problem;
+        const endMs = this.#verified.endOf(shown as DetailedPeerCertificate);
+        dialled.untilMs = Math.min(dialled.untilMs, endMs);
+        return undefined;
+      },
+    };
+  }
+
+  #closeDialled(isOutdated: (dialled: DialledHost) => boolean): void {
+    for (const [host, dialled] of this.#dialledHosts) {
+      if (!isOutdated(dialled)) continue;
+      this.#dialledHosts.delete(host);
+      dialled.closer.abort();
+    }
+  }
+
   #handshakesFor(alpn: string, requestCert: boolean): Handshakes {
     const onFailure = (problem: string): void => this.noteRefusal(problem);
     const handshakes = new Handshakes(this.#current.options, { alpn, requestCert }, onFailure);
@@ -279,6 +322,7 @@ export class NodeTls {
       this.#reloadProblem = problem;
     }
     this.#verified.drainOutdated();
+    this.#closeDialled(({ untilMs }) => untilMs < files.wallMs());
     const { expiresAtMs, caExpiresAtMs = expiresAtMs } = this.#current;
     const endMs = Math.min(expiresAtMs, caExpiresAtMs);
     if (endMs - files.wallMs() < EXPIRY_WARNING_MS) {
@@ -297,6 +341,7 @@ export class NodeTls {
     if (this.#current.options.ca.some((ca) => !next.options.ca.includes(ca))) {
       this.#verified.noteRemovedAuthority();
       // The nodes connect again at once, unless their certificates relied on that CA.
+      this.#closeDialled(() => true);
       this.#raftConnections.abort();
       this.#raftConnections = connectionCloser();
     }
