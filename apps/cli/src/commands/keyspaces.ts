@@ -48,7 +48,7 @@ export function registerKeyspaces(program: CliCommand): void {
     )
     .option("--sloppy", "with --quorum: other nodes stand in for unreachable replicas")
     .option("--saved-rules", "with --quorum: a node that is cut off uses its saved access rules")
-    .option("--force", "alter: accept an R with which reads can miss earlier writes for a while")
+    .option("--force", "alter: accept a lower R, with which reads can miss earlier writes")
     .run(async (context, order: string, keyspace: string, flags: KeyspaceFlags) => {
       if (order === "alter") return alter(context, keyspace, flags);
       const { client, call, print } = context;

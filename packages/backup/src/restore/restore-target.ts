@@ -154,7 +154,8 @@ export class RestoreTarget {
     const defaultTtlMs = this.#plan.keyspaces.find((one) => one.name === name)?.defaultTtlMs;
     const current = present.find((one) => one.name === name)?.defaultTtlMs;
     if (!defaultTtlMs || current !== 0) return;
-    await this.#calls.write("alterKeyspace", { name, defaultTtlMs, force: false });
+    // The keyspace is empty, so no open collection could take the TTL at a low feature level.
+    await this.#calls.write("alterKeyspace", { name, defaultTtlMs, force: true });
   }
 
   #compareKind(saved: BackupKeyspace, present: Keyspace): void {
