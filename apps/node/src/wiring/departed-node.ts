@@ -64,17 +64,17 @@ export async function discardDepartedData(
 }
 
 /**
- * Moves the remaining replicas to the subdirectory `departed`, replacing its contents. A node deletes
- * a replica once it has verified that its history matches the cluster's, so any that remain may hold
- * writes that the cluster has lost.
+ * Moves the remaining replicas to the subdirectory `departed`, or to `departed.2` and so on if that
+ * exists. A node deletes a replica once it has verified that its history matches the cluster's, so
+ * any that remain may hold writes that the cluster has lost.
  * @returns the path of the subdirectory, if there was anything to keep
  */
 async function keepReplicas(
   directory: NodeDirectory,
   fileSystem: FileSystem,
 ): Promise<string | undefined> {
-  const kept = fileSystem.join(directory.path, "departed");
-  const next = new NodeDirectory(fileSystem, `${kept}.new`);
+  const first = fileSystem.join(directory.path, "departed");
+  const next = new NodeDirectory(fileSystem, `${first}.new`);
   const isResumed = await next.hasLeft();
   if (!isResumed && (await pathsIn(fileSystem, directory.shardsPath)).length === 0)
     return undefined;
@@ -96,6 +96,9 @@ async function keepReplicas(
   for (const [at, path] of directory.memberPaths.slice(0, -1).entries()) {
     await move(path, next.memberPaths[at] as string);
   }
+  let kept = first;
+  for (let count = 2; (await fileSystem.stat(kept)) !== undefined; count += 1)
+    kept = `${first}.${count}`;
   await move(next.path, kept);
   return kept;
 }
