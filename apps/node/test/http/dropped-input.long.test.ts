@@ -67,12 +67,24 @@ test.each(["", "undefined"])("closing a session ignores If-None-Match: %s", asyn
   expect((await api.send(line, undefined, { "if-none-match": tag })).brief).toBe("204");
 });
 
-test("a form is stored whole, with a warning", async () => {
-  const type = { "content-type": "multipart/form-data; boundary=b" };
-  const { headers } = await api.send("PUT /v1/kv/form", "--b--", type);
-  expect(headers.warning).toContain("the whole form");
-  expect(await client.get("form")).toBe("--b--");
+test.each(["multipart/form-data", "Multipart/Form-Data"])("%s is refused", async (name) => {
+  const type = { "content-type": `${name}; boundary=b` };
+  const { status, json } = await api.send("PUT /v1/kv/form", "--b--", type);
+  expect([status, json.error?.reason]).toEqual([415, "MEDIA_TYPE_UNSUPPORTED"]);
+  expect(await client.get("form")).toBeUndefined();
 });
+
+test.each(["PUT /v1/kv/dated", "DELETE /v1/kv/dated", "POST /v1/batch"])(
+  "%s refuses If-Unmodified-Since, which a read ignores",
+  async (line) => {
+    await client.put("dated", "v");
+    const headers = { "if-unmodified-since": new Date(0).toUTCString() };
+    const { status, json } = await api.send(line, undefined, headers);
+    expect([status, json.error?.metadata.field]).toEqual([400, "If-Unmodified-Since"]);
+    expect((await api.send("HEAD /v1/kv/dated", "", headers)).status).toBe(200);
+    expect(await client.get("dated")).toBe("v");
+  },
+);
 
 test("a long body is ignored", async () => {
   const [line, body] = ["DELETE /v1/kv/none", "x".repeat(100_000)];

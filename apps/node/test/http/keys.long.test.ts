@@ -203,7 +203,7 @@ describe("preconditions", () => {
     [{ "if-match": '"x,y", "1N" , "N"' }, 200, 200, 412],
     [{ "if-match": '"1N", "2N"' }, 412, 412, 412],
     [{ "if-match": 'W/"N"' }, 412, 412, 412],
-    [{ "if-unmodified-since": new Date(0).toUTCString() }, 200, 200, 200],
+    [{ "if-unmodified-since": new Date(0).toUTCString(), "if-match": "N" }, 200, 200, 412],
     [{ "if-match": '"N-gzip"' }, 200, 200, 412],
     [{ "if-none-match": '"N-br"' }, 304, 412, 200],
     [{ "if-match": '"0"' }, 412, 412, 412],

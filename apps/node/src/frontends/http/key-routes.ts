@@ -130,8 +130,11 @@ export const PUT_KEY = route({
     const { key, keyspace, writeId, quorum, conditions } = writeOf(exchange, query, rest);
     const ttlMs = query.ttl ?? 0;
     checkPlainBody(exchange);
-    if (exchange.request.headers["content-type"]?.startsWith("multipart/form-data") === true) {
-      exchange.warning = "the value is the whole form: to store a file, send it as the body";
+    if (/^multipart\/form-data/i.test(exchange.request.headers["content-type"] ?? "")) {
+      const message =
+        "the whole form would become the value: send a file as the body (curl --data-binary @FILE), " +
+        "or a form that you mean to store as application/octet-stream";
+      throw new HttpError("MEDIA_TYPE_UNSUPPORTED", message);
     }
     const value = await exchange.readBody(valueLimit(settings.maxValueBytes));
     const put = { key, value, ttlMs, keyspace, writeId, quorum };

@@ -58,6 +58,15 @@ export function refusePreconditions(headers: IncomingHttpHeaders, isStrict = fal
 }
 
 /**
+ * Rejects a write that relies on `If-Unmodified-Since`, which it would otherwise ignore. `If-Match`
+ * takes the place of that header (RFC 9110, 13.1.4).
+ */
+export function refuseDateCondition(headers: IncomingHttpHeaders): void {
+  if (headers["if-unmodified-since"] === undefined || headers["if-match"] !== undefined) return;
+  throw invalidField("If-Unmodified-Since", "values have no dates: send the ETag as If-Match");
+}
+
+/**
  * Evaluates the preconditions of a successful read that has no ETag, so that only `*` matches.
  * A malformed header is ignored, since caching clients send one after a response without an ETag.
  * @returns whether it has answered with 304 @throws HttpError `CONDITION_FAILED`

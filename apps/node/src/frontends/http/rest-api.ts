@@ -10,7 +10,7 @@ import type { Exchange } from "./exchange.js";
 import { DELETE_KEY, GET_KEY, PUT_KEY } from "./key-routes.js";
 import { LIST_KEYS } from "./list-route.js";
 import { openApiDocument } from "./openapi.js";
-import { answerIfNotModified, refusePreconditions } from "./preconditions.js";
+import { answerIfNotModified, refuseDateCondition, refusePreconditions } from "./preconditions.js";
 import { json, parseQuery, type Route, type RouteContext, route } from "./route.js";
 import { OPEN_SNAPSHOT, RELEASE_SNAPSHOT, RENEW_SNAPSHOT } from "./snapshot-routes.js";
 import { checkStrayBody, hasStrayBody } from "./stray-body.js";
@@ -106,6 +106,7 @@ export class RestApi implements ApiProtocol {
     }
     const isConditional = chosen.method === "GET" || chosen.headers?.["If-Match"] !== undefined;
     if (!isConditional) refusePreconditions(exchange.request.headers, chosen.method === "POST");
+    if (chosen.method !== "GET") refuseDateCondition(exchange.request.headers);
     const query = parseQuery(chosen.query, search);
     exchange.timeLeftMs = query["timeout"] as number | undefined;
     const rest = percentDecode("path", path.slice(restAt));
