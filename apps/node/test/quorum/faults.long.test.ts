@@ -261,6 +261,48 @@ it("does not report a damaged record as absent while its other copy is unreachab
   expect(await world.node(1).values("k")).toEqual(["precious"]);
 });
 
+it.each([
+  ["put", 1],
+  ["put", 2],
+  ["delete", 1],
+  ["delete", 2],
+] as const)(
+  "a key whose only copy is damaged fails until a %s through node %i",
+  async (call, via) => {
+    const world = await QuorumNodes.start({ maxHintBytes: 1 });
+    const all = { r: 3, w: 3 };
+    world.isolated = [2, 3];
+    await world.node(1).put("k", "precious", { r: 1, w: 1 });
+    await turns();
+    world.isolated = [];
+    damage(world, 1, "precious");
+    await expect(world.node(via).get("k", all)).rejects.toThrow(/awaits repair/);
+    await world.pass(61_000);
+    await expect(world.node(via).get("k", all)).rejects.toThrow(/"k" .* write or delete it/);
+    await (call === "put"
+      ? world.node(via).put("k", "new", all)
+      : world.node(via).delete("k", all));
+    expect(await world.node(via).values("k", all)).toEqual(call === "put" ? ["new"] : []);
+  },
+);
+
+it("a sole replica never reports a damaged key as absent, and deletes it at once", async () => {
+  const world = await QuorumNodes.start();
+  const node = world.node(1);
+  const { current } = node.map;
+  const shards = current.shards.map((shard) => ({ ...shard, replicas: [1] }));
+  node.map.offer({ ...current, epoch: current.epoch + 1, shards });
+  for (const waitMs of [61_000, 0]) {
+    await node.put("k", "precious");
+    damage(world, 1, "precious");
+    await expect(node.get("k")).rejects.toMatchObject({ code: "CORRUPT" });
+    await world.pass(waitMs);
+    await expect(node.get("k")).rejects.toMatchObject({ code: "CORRUPT" });
+    await node.delete("k");
+    expect(await node.values("k")).toEqual([]);
+  }
+});
+
 it("repairs a damaged record instead of reporting it as absent", async () => {
   const world = await QuorumNodes.start();
   await world.node(1).put("k", "precious", { w: 3 });

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { EMPTY } from "@titan/versions";
 import { expect, test } from "vitest";
 import { Deadline } from "../../src/model/request-scope.js";
 import { listQuorum } from "../../src/quorum/replication/quorum-list.js";
@@ -57,11 +58,15 @@ test("a scan that relies on a damaged record fails, unless its range excludes th
   expect(await list("", "")).toBe(1);
 });
 
-test("a damaged record that no other replica has is reported as absent after a minute", async () => {
+test("a damaged record that no other replica has is an error until the key is deleted", async () => {
   const rig = await restarted([2]);
   rig.away.clear();
   expect(() => read(rig)).toThrow(/awaits repair/);
+  const deleteKey = () => rig.node(2).quorum.parts.local.merge(KEY, EMPTY);
+  await deleteKey();
   await rig.run(61_000);
+  expect(() => read(rig)).toThrow(/"damaged" is damaged and was not repaired/);
+  await deleteKey();
   expect(read(rig)).toBe(0);
   await rig.run(100);
   expect(notes(rig)).toEqual([]);

@@ -1,6 +1,7 @@
 /**
  * Remembers the keys whose quorum records were removed because they were corrupt, so that this replica
- * does not report them as absent before the other replicas (the key's *holders*) can repair them.
+ * does not report them as absent until another replica (a *holder*) repairs them, or a write
+ * replaces them.
  *
  * For each such key, an empty entry called a *note* is stored in the batch that removes the record.
  */
@@ -12,7 +13,7 @@ import type { ShardRange } from "../../shard/shard-replica.js";
 import { AREA, inArea, keyspaceOfRecord, userKeyOf } from "./store-keys.js";
 import type { Stored, SyncedStore } from "./synced-store.js";
 
-/** A damaged record is reported as absent only after the other holders have had this long to repair it. */
+/** A write does without a damaged record only after the other holders have had this long to repair it. */
 const DAMAGE_MEMORY_MS = 60_000;
 /** The maximum number of notes cached in memory. Further notes are read from the store. */
 const CACHED_NOTES = 1024;
@@ -50,15 +51,16 @@ export class DamagedKeys {
     this.#keys.delete(toMapKey(storeKey));
   }
 
+  has(storeKey: Uint8Array): boolean {
+    return this.#find(storeKey) !== undefined;
+  }
+
+  /** Whether the key is damaged, and the other holders may yet repair it. */
   awaitsRepair(storeKey: Uint8Array, canRepair: () => boolean): boolean {
-    this.#load();
-    const entry = this.#keys.get(toMapKey(storeKey)) ?? this.#recall(storeKey);
+    const entry = this.#find(storeKey);
     if (entry === undefined) return false;
     const nowMs = this.#clock.monotonicMs();
-    if (entry.untilMs < nowMs) {
-      this.delete(storeKey);
-      return false;
-    }
+    if (entry.untilMs < nowMs) return false;
     entry.untilMs = canRepair() ? Math.min(entry.untilMs, nowMs + DAMAGE_MEMORY_MS) : Infinity;
     return true;
   }
@@ -82,6 +84,11 @@ export class DamagedKeys {
       yield keys.map((key) => key.subarray(1));
       gt = keys[CACHED_NOTES - 1];
     }
+  }
+
+  #find(storeKey: Uint8Array): CachedNote | undefined {
+    this.#load();
+    return this.#keys.get(toMapKey(storeKey)) ?? this.#recall(storeKey);
   }
 
   #mayHave(storeKey: Uint8Array): boolean {

@@ -15,8 +15,10 @@ import { DamagedKeys } from "./damaged-keys.js";
 import type { HintStore } from "./hint-store.js";
 import type { LocalParts } from "./quorum-parts.js";
 import { mergeRecords, type QuorumRecord, sizeOfRecord } from "./record-codec.js";
-import { keyspaceOfRecord } from "./store-keys.js";
+import { keyspaceOfRecord, userKeyOf } from "./store-keys.js";
 import type { SyncedStore } from "./synced-store.js";
+
+const MAX_SHOWN_KEY_LENGTH = 64;
 
 export function keyspaceDropped(): KvError {
   return new KvError({ code: "KEYSPACE_UNKNOWN", message: "the keyspace has been dropped" });
@@ -64,9 +66,13 @@ export class LocalReplica {
     return keys;
   }
 
-  /** A node that is not a holder answers from its hints. */
-  read(storeKey: Uint8Array): QuorumRecord {
-    const { calls, placement, salvage, self, store } = this.#parts;
+  /**
+   * A node that is not a holder answers from its hints.
+   * @param isForWrite lets a damaged record that no holder has repaired count as absent, since the
+   *   key could otherwise never be written again
+   */
+  read(storeKey: Uint8Array, isForWrite = false): QuorumRecord {
+    const { placement, salvage, self, store } = this.#parts;
     const { shard, holders } = placement.of(storeKey);
     if (!holders.includes(self)) {
       return holders.reduce<QuorumRecord>(
@@ -77,12 +83,24 @@ export class LocalReplica {
     salvage.assertComplete(shard);
     const record = store.latest(storeKey);
     if (record !== undefined) return record;
-    const canRepair = () => holders.every((node) => node === self || calls.isReachable(node));
-    if (!this.#damaged.awaitsRepair(storeKey, canRepair)) return EMPTY;
-    throw new KvError({
-      code: "CORRUPT",
-      message: "a replica of the key is damaged and awaits repair",
-    });
+    if (!this.#damaged.has(storeKey)) return EMPTY;
+    const awaitsRepair = this.#awaitsRepair(storeKey);
+    if (isForWrite && !awaitsRepair) return EMPTY;
+    const key = Buffer.from(userKeyOf(storeKey)).toString().slice(0, MAX_SHOWN_KEY_LENGTH);
+    const state = awaitsRepair
+      ? "awaits repair"
+      : "was not repaired: if no other replica has the key, write or delete it";
+    const message = `a replica of the key ${JSON.stringify(key)} is damaged and ${state}`;
+    throw new KvError({ code: "CORRUPT", message });
+  }
+
+  /**
+   * Takes note of a delete that found no version on any replica. It stores no record, so nothing
+   * else would end the errors of a damaged key.
+   */
+  noteEmptyDelete(storeKey: Uint8Array): void {
+    if (this.#damaged.has(storeKey) && !this.#awaitsRepair(storeKey))
+      this.#damaged.delete(storeKey);
   }
 
   /** Resolves when this node durably has everything in `record`. */
@@ -90,7 +108,10 @@ export class LocalReplica {
     const { store } = this.#parts;
     return store.update(storeKey, (own) => {
       this.assertHolder(storeKey);
-      if (record.context.size === 0) return own;
+      if (record.context.size === 0) {
+        this.noteEmptyDelete(storeKey);
+        return own;
+      }
       const merged = mergeRecords(own, record);
       if (merged !== own && merged.siblings.length > 0) this.assertRoom(merged);
       return merged;
@@ -127,5 +148,12 @@ export class LocalReplica {
   assertRoom(record: QuorumRecord): void {
     const refusal = this.#parts.refusal?.(sizeOfRecord(record));
     if (refusal !== undefined) throw refusal;
+  }
+
+  #awaitsRepair(storeKey: Uint8Array): boolean {
+    const { calls, placement, self } = this.#parts;
+    const others = placement.of(storeKey).holders.filter((node) => node !== self);
+    const canRepair = () => others.every((node) => calls.isReachable(node));
+    return others.length > 0 && this.#damaged.awaitsRepair(storeKey, canRepair);
   }
 }

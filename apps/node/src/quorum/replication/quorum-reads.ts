@@ -65,7 +65,7 @@ class Read {
       tally.fail(holder, error);
     };
     try {
-      if (sources.has(self)) onRecord(self, local.read(this.#storeKey));
+      if (sources.has(self)) onRecord(self, local.read(this.#storeKey, this.#omitValues));
     } catch (error) {
       onError(self, error);
     }

@@ -249,6 +249,7 @@ async function runWrite(
       return after;
     },
   );
+  if (record.context.size === 0) parts.local.noteEmptyDelete(storeKey);
   try {
     await round.run(record, synced, leftMs);
   } catch (error) {

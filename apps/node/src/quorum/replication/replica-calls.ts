@@ -178,7 +178,7 @@ export class ReplicaCalls {
     return new Promise((resolve, reject) => {
       if (to === this.#parts.self) {
         this.#parts.epochs.check(epoch);
-        resolve(this.#local.read(storeKey));
+        resolve(this.#local.read(storeKey, omitValues));
         return;
       }
       const versions = withoutValues(known);
@@ -241,7 +241,7 @@ export class ReplicaCalls {
       const storeKey = reader.sizedBytes();
       const known = readRecord(reader);
       try {
-        const own = this.#local.read(storeKey);
+        const own = this.#local.read(storeKey, kind === READ_KIND.versions);
         const record = kind === READ_KIND.versions ? withoutValues(own) : own;
         checkRecordSize(record);
         const differs = compare(record, known) !== "equal";
