@@ -192,14 +192,34 @@ describe("commands that change the cluster", () => {
     const nodes = Array.from({ length }, (_, at) => node(`n${at + 1}`));
     client.cluster = { ...CLUSTER, nodes, replicationFactor: factor };
     vi.spyOn(client.admin, "leave").mockResolvedValue({ replicas: 1 });
-    const { code, stderr } = await titan(["leave", "n2"], { client });
+    const { code, stderr } = await titan(["leave", "n2", "--allow-fewer-replicas"], { client });
     expect([code, stderr]).toEqual([0, expect.stringMatching(warning)]);
   });
+
+  test.each([
+    [3, true, 2],
+    [3, false, 0],
+    [4, true, 0],
+  ])(
+    "leave with %i nodes, of one that responds: %s, exits with %i",
+    async (length, reachable, exit) => {
+      const nodes = Array.from({ length }, (_, at) => node(`n${at + 1}`));
+      nodes[1] = { ...node("n2"), reachable };
+      const client = clientOf({ ...CLUSTER, nodes, replicationFactor: 3 });
+      const call = vi.spyOn(client.admin, "leave").mockResolvedValue({ replicas: 1 });
+      const { code, stderr } = await titan(["leave", "n2", "--force"], { client });
+      expect([code, call.mock.calls.length]).toEqual([exit, exit === 0 ? 1 : 0]);
+      expect(stderr.includes("--allow-fewer-replicas")).toBe(exit === 2);
+    },
+  );
 
   test("leave succeeds although the status cannot be read afterwards", async () => {
     const client = clientOf();
     vi.spyOn(client.admin, "leave").mockResolvedValue({ replicas: 0 });
-    vi.spyOn(client, "status").mockRejectedValue(new Error("the node has exited"));
+    const before = await client.status();
+    vi.spyOn(client, "status")
+      .mockResolvedValueOnce(before)
+      .mockRejectedValue(new Error("the node has exited"));
     expect((await titan(["leave", "n2"], { client })).code).toBe(0);
   });
 
@@ -241,6 +261,7 @@ describe("commands that change the cluster", () => {
   test.each([
     [["leave", "n2", "--force", "--cancel"], "--force cannot be used with --cancel"],
     [["leave"], "missing required argument"],
+    [["leave", ""], "the id of the node is empty"],
     [["transfer", "x", "n1"], "a shard must be a number, not 'x'"],
     [["transfer", "-1", "n1"], ""],
     [["balancer", "stop"], "takes pause or resume"],

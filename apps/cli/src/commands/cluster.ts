@@ -28,11 +28,12 @@ export function registerCluster(program: CliCommand): void {
     .define("leave", "<node> [options]", "remove a node from the cluster")
     .description(
       "Drains a node, a few replicas at a time, and removes it from the cluster; its process then exits. " +
-        "Returns immediately; `titan members` shows the progress. Warns if too few nodes remain for " +
-        "the replication factor.",
+        "Returns immediately; `titan members` shows the progress. Refuses to remove a running node if " +
+        "too few would remain for the replication factor.",
     )
     .argument("<node>", "the node's id")
     .option("--cancel", "cancel the removal")
+    .option("--allow-fewer-replicas", "allow fewer nodes than the replication factor")
     .option(
       "--force",
       "do not wait for a lost node's quorum data; writes that only it has are lost",
@@ -132,14 +133,17 @@ async function join(
 async function leave(
   context: CommandContext,
   node: string,
-  flags: { cancel?: true; force?: true },
+  flags: { cancel?: true; force?: true; allowFewerReplicas?: true },
 ): Ending {
   const { client, call, print } = context;
   if (flags.cancel && flags.force) throw new UsageError("--force cannot be used with --cancel");
+  // The cluster takes an empty id for the node that responds.
+  if (node === "") throw new UsageError("the id of the node is empty");
   if (flags.cancel) {
     await client.admin.stay(node, call);
     return print.done(`${node} stays`, { node, leaves: false });
   }
+  if (!flags.allowFewerReplicas) checkEnoughRemain(await clusterOf(context), node);
   const { replicas } = await client.admin.leave(node, { ...call, force: flags.force });
   const progress =
     replicas === 0
@@ -149,6 +153,22 @@ async function leave(
   // The removal has been accepted, so a status that cannot be read must not fail the command.
   const cluster = await clusterOf(context).catch(() => undefined);
   if (cluster !== undefined) await warnOfFewReplicas(context, cluster, [node]);
+}
+
+/**
+ * A node that is down may always leave: the shards already lack its replicas, and its replacement
+ * may need its address.
+ */
+function checkEnoughRemain({ nodes, replicationFactor }: ClusterStatus, leaving: string): void {
+  const active = nodes.filter(({ state }) => state === "active");
+  if (!active.some(({ nodeId, reachable }) => nodeId === leaving && reachable)) return;
+  const kept = active.length - 1;
+  // The cluster itself refuses to remove its last node.
+  if (kept >= replicationFactor || kept === 0) return;
+  throw new UsageError(
+    `${counted(kept, "node")} cannot hold ${replicationFactor} replicas of each shard: add a node ` +
+      "first, or accept that with --allow-fewer-replicas",
+  );
 }
 
 /** Warns if the nodes that remain without `leaving` are too few for the replication factor. */
