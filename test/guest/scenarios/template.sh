@@ -10,6 +10,12 @@ property() {
   systemctl show --property="$2" --value "titan-node@$1"
 }
 
+# Replaces the usual helper, because these nodes need TLS and a token.
+http() {
+  curl --silent --show-error --fail-with-body --max-time 30 --cacert /etc/titan/ca.crt \
+    --header "Authorization: Bearer $(cat /etc/titan/root.token)" "${@:3}" "https://127.0.0.1:$1/v1/kv/$2"
+}
+
 install_packages() {
   cp deploy/systemd/*.service /root
   cd /root || return
@@ -20,6 +26,12 @@ install_packages() {
 }
 
 start_both() {
+  titan certs ca --dir /etc/titan
+  titan certs node m1 10.0.0.1 127.0.0.1 --dir /etc/titan
+  mv /etc/titan/node{-m1,}.crt
+  mv /etc/titan/node{-m1,}.key
+  openssl rand -hex 32 >/etc/titan/root.token
+  chown -R titan /etc/titan
   pasted leaders 'enable --now'
   ss --listening --tcp --numeric --processes | grep "10.0.0.1:7420 .*pid=$(property a MainPID),"
   ss --listening --tcp --numeric --processes | grep "10.0.0.1:7430 .*pid=$(property b MainPID),"
