@@ -51,12 +51,13 @@ test.skipIf(process.platform === "win32")(
     const db = await Bitcask.open(directory, SMALL_FILES);
     await db.put("first", "");
     await rename(directory, moved);
-    const other = await Bitcask.open(directory);
-    await other.put("other", "");
     await fill(db);
     await db.merge({ all: true });
     await db.checkpoint(join(folder, "copy"));
-    await db.close();
+    expect(await readdir(folder)).toEqual(["copy", "moved"]);
+    const other = await Bitcask.open(directory);
+    await other.put("other", "");
+    await expect(db.close()).rejects.toThrow("was replaced by other data");
     await expect(Bitcask.open(directory)).rejects.toMatchObject({ code: "BITCASK_LOCKED" });
     await other.put("another", "");
     await other.close();

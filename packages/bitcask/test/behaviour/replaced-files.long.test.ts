@@ -2,7 +2,7 @@
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { Bitcask } from "../../src/index.js";
 import { openShared } from "../../src/shared/index.js";
 
@@ -143,20 +143,20 @@ describe.skipIf(process.platform === "win32")(
 
 // Windows cannot move a directory that is in use.
 test.skipIf(process.platform === "win32")(
-  "a store warns once if another store replaces it at its path",
+  "a moved store fails its writes once another store has taken its path",
   async () => {
-    const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-    onTestFinished(() => warn.mockRestore());
     const db = await Bitcask.open(directory);
     fs.renameSync(directory, join(folder, "old"));
     await db.put("moved", "1");
-    expect(warn).not.toHaveBeenCalled();
     await (await Bitcask.open(directory)).close();
-    await db.put("displaced", "1");
-    await db.close();
-    expect(warn.mock.calls).toEqual([
-      [expect.stringContaining("other data has taken its place"), "TitanDirectoryWarning"],
-    ]);
+    const reason = `${directory} was replaced by other data while it was open`;
+    await expect(db.put("displaced", "1")).rejects.toMatchObject({
+      code: expect.stringMatching(/^BITCASK_(WRITE|SYNC)_FAILED$/) as string,
+      message: expect.stringContaining(reason) as string,
+    });
+    await expect(db.close()).rejects.toThrow(reason);
+    await using again = await Bitcask.open(join(folder, "old"));
+    expect(again.has("moved")).toBe(true);
   },
 );
 

@@ -60,7 +60,6 @@ export class DirectoryWatch implements FileWatcher {
   readonly #required: RequiredNames[] = [];
   #sizes: RequiredSizes | undefined;
   #checkedForInnerAtMs = Number.NEGATIVE_INFINITY;
-  #hasWarned = false;
   #identity: IdentityFile | undefined;
   #manifest: Manifest | undefined;
   #stamp: bigint | undefined;
@@ -203,23 +202,22 @@ export class DirectoryWatch implements FileWatcher {
   }
 
   /**
-   * Checks a directory that is no longer at its original path. A move is allowed. But if a copy has
-   * taken the path, this throws, because the next opening there would miss later writes.
+   * Checks a directory that is no longer at its original path. A move is allowed. But if a copy or
+   * other data has taken the path, this throws, because the next opening there would miss later
+   * writes.
    */
   #checkMoved(): void {
     if (this.#ref.isGone()) throw this.gone();
     if (this.#identity === undefined || this.#ref.stamp === undefined) return;
     const { name, id } = this.#identity;
     const isCopy = contentOf(this.#path + sep + name)?.includes(id);
-    if (isCopy === undefined || (!isCopy && this.#hasWarned)) return;
+    if (isCopy === undefined) return;
     // Look again, since the directory itself may be back, or the first `stat` may have failed.
     if (unlessRefused(() => this.#ref.stamp?.(this.#path) === undefined) !== true) return;
     if (isCopy) throw this.#changed(this.#ref.systemPath, "replaced by a copy");
-    this.#hasWarned = true;
-    process.emitWarning(
-      `${this.#path} was moved while it was open, and other data has taken its place. Writes still go to ` +
-        "the moved directory, so the next opening of this path will not find them. Close it before you replace it",
-      "TitanDirectoryWarning",
+    throw new DisplacedFile(
+      `${this.#path} was replaced by other data while it was open, so the next opening would miss ` +
+        "further writes. Close it before you replace it, and open it again at its new path",
     );
   }
 

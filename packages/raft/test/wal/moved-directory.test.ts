@@ -21,13 +21,14 @@ afterEach(() => rm(folder, { recursive: true, force: true }));
 
 // Windows cannot move or delete a directory that is in use.
 test.skipIf(process.platform === "win32")(
-  "an open log keeps working in its renamed directory, and does not touch a new log at the old path",
+  "an open log works in its renamed directory until a new log takes the old path, which it does not touch",
   async () => {
     const log = await RaftWal.open(directory, nodePorts(), OPTIONS);
     await rename(directory, join(folder, "moved"));
+    await log.append(vote(1));
     const other = await RaftWal.open(directory, nodePorts(), OPTIONS);
     const names = await readdir(directory);
-    await log.append(vote(1));
+    await expect(log.append(vote(2))).rejects.toThrow("was replaced by other data");
     await log.close();
     expect(await readdir(directory)).toEqual(names);
     await expect(RaftWal.open(directory, nodePorts(), OPTIONS)).rejects.toThrow(/this process/);
