@@ -28,7 +28,7 @@ test.each([
     kind === "gRPC"
       ? new TitanClient({ endpoints: [cluster.endpoint(node)], discovery: false, ...options })
       : new FetchClient({ url: `http://${cluster.node(node).apiAddress}`, ...options });
-  const lease = client.lease({ ttlMs: 3_600_000, undoAbandonedPuts: true });
+  const lease = client.lease({ ttlMs: 3_600_000 });
   const failed: string[] = [];
   const timeouts: unknown[] = [];
   for (let n = 0; n < 150; n += 1) {

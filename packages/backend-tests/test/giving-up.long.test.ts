@@ -28,7 +28,7 @@ test.each(["gRPC", "fetch"])(
         ? new TitanClient({ endpoints: [cluster.endpoint("n1")], timeoutMs })
         : new FetchClient({ url: `http://${cluster.node("n1").apiAddress}`, timeoutMs });
     await client.put("connected", "yes");
-    const lease = client.lease({ ttlMs, undoAbandonedPuts: true });
+    const lease = client.lease({ ttlMs });
     const calls = [
       (key: string, limit: CallOptions) => client.lock(key, { ttlMs, ...limit }),
       (key: string, limit: CallOptions) => client.election(key).campaign("me", { ttlMs, ...limit }),

@@ -65,8 +65,6 @@ function setUp(options: ClientOptions<"string", "string"> = {}) {
   };
 }
 
-const UNDO = { undoAbandonedPuts: true };
-
 type Call = (client: TitanClient, limit: CallOptions, other: TitanClient) => Promise<unknown>;
 
 const CALLS: Record<string, Call> = {
@@ -78,7 +76,7 @@ const CALLS: Record<string, Call> = {
   tryLock: (client, limit) => client.tryLock(KEY, { ttlMs, ...limit }),
   campaign: (client, limit) => client.election(KEY).campaign("me", { ttlMs, ...limit }),
   observe: (client, limit) => client.election(KEY).observe(limit)[Symbol.asyncIterator]().next(),
-  "lease.put": (client, limit) => client.lease({ ttlMs, ...UNDO }).put(KEY, "value", limit),
+  "lease.put": (client, limit) => client.lease({ ttlMs }).put(KEY, "value", limit),
   snapshot: (client, limit) => client.snapshot(limit),
   "a burst of snapshots": (client, limit) =>
     Promise.all(
@@ -167,8 +165,8 @@ test.each(["the same", "another"])(
     for (const losesAnswer of [false, true]) {
       const { server, client, other, finish } = setUp();
       await finish(client.get(KEY));
-      const lease = client.lease(UNDO);
-      const next = which === "another" ? client.lease(UNDO) : lease;
+      const lease = client.lease();
+      const next = which === "another" ? client.lease() : lease;
       if (losesAnswer) server.failNext({ method: "put", outcome: "applied" });
       await finish(lease.put(KEY, "value", { timeoutMs: 1 }).catch(() => next.put(KEY, "value")));
       await server.advance(30_000);
@@ -178,11 +176,11 @@ test.each(["the same", "another"])(
 );
 
 test.each(["timeout", "abort"])(
-  "by default, a lease keeps a new key whose put ended by a %s",
+  "with undoAbandonedPuts: false, a lease keeps a new key whose put ended by a %s",
   async (by) => {
     const { server, client, other, finish } = setUp();
     await finish(client.get(KEY));
-    const lease = client.lease({ ttlMs: 3_000 });
+    const lease = client.lease({ ttlMs: 3_000, undoAbandonedPuts: false });
     const stop = new AbortController();
     server.ports.clock.schedule(1, () => stop.abort());
     const limit = by === "timeout" ? { timeoutMs: 1 } : { signal: stop.signal };
@@ -194,10 +192,10 @@ test.each(["timeout", "abort"])(
   },
 );
 
-test("a put that arrives after its lease was revoked is undone by default", async () => {
+test("a put that arrives after its lease was revoked is always undone", async () => {
   const { server, client, delays, finish, taken } = setUp();
   await finish(client.get(KEY));
-  const lease = client.lease({ ttlMs });
+  const lease = client.lease({ ttlMs, undoAbandonedPuts: false });
   delays.push(3_500);
   await finish(expect(lease.put(KEY, "up", { timeoutMs: 10 })).rejects.toThrow());
   await finish(lease.revoke());
@@ -214,7 +212,7 @@ test("a put that never arrives does not remove another writer's equal value", as
   const { server, client, other, delays, finish } = setUp();
   await finish(client.get(KEY));
   delays.push(1e9);
-  await finish(expect(client.lease(UNDO).put(KEY, "up", { timeoutMs: 10 })).rejects.toThrow());
+  await finish(expect(client.lease().put(KEY, "up", { timeoutMs: 10 })).rejects.toThrow());
   await other.put(KEY, "up");
   await server.advance(15_000);
   expect(await other.get(KEY)).toBe("up");
@@ -224,7 +222,7 @@ test("a repeated lease.put does not wait for the cleanup of the timed-out one", 
   const { server, client, other, delays, finish } = setUp();
   const { clock } = server.ports;
   await finish(client.get(KEY));
-  const lease = client.lease(UNDO);
+  const lease = client.lease();
   delays.push(20, 150);
   const tookMs = lease.put(KEY, "up", { timeoutMs: 10 }).catch(async () => {
     await waitFor(clock, 30, undefined);
@@ -239,7 +237,7 @@ test("a repeated lease.put does not wait for the cleanup of the timed-out one", 
 
 test("a leased key survives a timed-out put, but is removed by an aborted delete", async () => {
   const { client, other, finish } = setUp();
-  const lease = client.lease(UNDO);
+  const lease = client.lease();
   await finish(lease.put(KEY, "old"));
   await finish(expect(lease.put(KEY, "new", { timeoutMs: 1 })).rejects.toThrow());
   expect(await other.get(KEY)).toBe("new");

@@ -154,7 +154,9 @@ export const locks: Workload = (cluster) => {
 
 export const leases: Workload = ({ clients, time, libraries, releases }) => {
   const hold = async (client: SimClient): Promise<void> => {
-    const lease = client.sdk.lease({ ttlMs: client.random.pick(TTLS_MS) });
+    // The option gives the SDKs of all releases the same behaviour.
+    const ttlMs = client.random.pick(TTLS_MS);
+    const lease = client.sdk.lease({ ttlMs, undoAbandonedPuts: false });
     const key = `leased/${client.unique()}`;
     const beganMs = client.nowMs;
     const put = await client.call(`lease ${key} for ${lease.ttlMs}`, (_sdk, options) =>

@@ -386,7 +386,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
         return (await this.shared.caller.call("put", request, call, policy)).answer;
       },
     };
-    const { undoAbandonedPuts = false } = options;
+    const { undoAbandonedPuts = true } = options;
     if (typeof undoAbandonedPuts !== "boolean") {
       throw new TypeError("undoAbandonedPuts must be true or false");
     }

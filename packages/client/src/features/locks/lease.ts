@@ -36,8 +36,8 @@ export interface LeaseOptions {
   /** How long the keys outlive their owner, from 1_000 ms to a day. @default 10_000 */
   readonly ttlMs?: number | undefined;
   /**
-   * Whether a new key is removed again if its `put` times out or is aborted. Otherwise the lease
-   * keeps the key if it was stored. @default false
+   * Whether a new key is removed again if its `put` times out or is aborted. With `false`, the
+   * lease keeps the key if it was stored. @default true
    */
   readonly undoAbandonedPuts?: boolean | undefined;
 }
@@ -51,8 +51,8 @@ export interface Lease<V = string> extends AsyncDisposable {
   readonly signal: AbortSignal;
   /**
    * Stores `value` for as long as the lease lives. Writes of one key wait for each other, and each
-   * deadline begins with its turn. After an unknown outcome, the lease keeps the key if the next
-   * renewal finds the value, unless `undoAbandonedPuts` applies.
+   * deadline begins with its turn. A new key is removed again if its put times out or is aborted.
+   * After another unknown outcome, the lease keeps the key if the next renewal finds the value.
    * @throws ClientError `CLIENT_OVERLOADED` beyond 1,024 keys or 1,024 waiting puts of one key,
    *   `CLIENT_CLOSED` once the lease is over, and those of a put
    */
@@ -225,7 +225,7 @@ export class RenewedLease<V> implements Lease<V>, HeldLease {
     value: Uint8Array,
     options: CallOptions | undefined,
   ): Promise<WriteResult> {
-    const { calls, clock, undoAbandonedPuts = false } = this.#deps;
+    const { calls, clock, undoAbandonedPuts = true } = this.#deps;
     const { unsure } = leased;
     const asked = momentOf(clock);
     leased.isWanted ||= !undoAbandonedPuts;
