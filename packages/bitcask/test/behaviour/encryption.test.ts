@@ -236,6 +236,30 @@ describe.each(INDEX_MODES)("a store with a %s index that gets its first key", (m
     await expectEncrypted(fixture);
   });
 
+  test.each([false, true])(
+    "is refused while a folder of repair has unencrypted data (already encrypted: %s)",
+    async (isEncrypted) => {
+      const fixture = await unencrypted();
+      const { fileSystem } = fixture;
+      const [name] = fixture.names().filter((one) => one.endsWith(".data")) as [string];
+      const plain = Buffer.from(contentsOf(fixture, fixture.path(name)));
+      if (isEncrypted) await (await fixture.open(options)).close();
+      const folder = fixture.path("damaged-1");
+      await fileSystem.makeDirectory(folder);
+      await fixture.write(`damaged-1/${name}`, plain);
+      await expect(fixture.open(options)).rejects.toMatchObject({
+        code: "BITCASK_INCOMPATIBLE",
+        file: folder,
+      });
+      // A node opens its shards like this.
+      const asNode = { ...options, encryptsOnOpening: false };
+      await (await fixture.open(isEncrypted ? asNode : NOTE)).close();
+      await fileSystem.unlink(fileSystem.join(folder, name));
+      await fileSystem.removeDirectory(folder);
+      await expectEncrypted(fixture);
+    },
+  );
+
   test("is not changed by a read-only opening", async () => {
     const fixture = await unencrypted();
     const before = bytesOnDisk(fixture);

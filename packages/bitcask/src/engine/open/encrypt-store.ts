@@ -3,8 +3,9 @@
  * nothing, and the next opening continues with the files that remain.
  */
 
-import { syncNames, unlinkIfPresent } from "@titan/platform";
+import { type FileSystem, syncNames, unlinkIfPresent } from "@titan/platform";
 import { hintFileName } from "../../files/data-file.js";
+import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../../files/format/data-file-header.js";
 import { BitcaskError, isBitcaskError } from "../../model/errors.js";
 import { writeFailure } from "../../model/system/io-errors.js";
 import type { Store } from "../store.js";
@@ -49,6 +50,44 @@ export async function removePlainSideFiles(
     const hasReceipts = SEALED_RECEIPTS.test(name) || UNSEALED_RECEIPTS.test(name);
     if (hasReceipts || (name === HOLDS_NAME && !keepsHolds))
       await unlinkIfPresent(fileSystem, fileSystem.join(directory, name));
+  }
+}
+
+/**
+ * Refuses to encrypt a store while a folder that `repair` has made would keep its data readable.
+ * Such a folder may have the only copy of a record, so it is not removed.
+ * @param names those in the store's directory
+ * @param hasPlainFiles whether the store itself has an unencrypted data file
+ * @throws BitcaskError `BITCASK_INCOMPATIBLE`
+ */
+export async function refusePlainRemains(
+  { fileSystem, directory }: DirectoryContext,
+  names: readonly string[],
+  hasPlainFiles: boolean,
+): Promise<void> {
+  for (const name of names.filter((one) => /^damaged-\d+$/.test(one))) {
+    const folder = fileSystem.join(directory, name);
+    for (const kept of await fileSystem.list(folder)) {
+      if (!hasPlainFiles && !(await isPlainData(fileSystem, fileSystem.join(folder, kept))))
+        continue;
+      const message =
+        `${folder} has files that repair set aside, and that would stay unencrypted; ` +
+        "delete that folder or move it out of the store, and open the store with the key again";
+      throw new BitcaskError({ code: "BITCASK_INCOMPATIBLE", message, file: folder });
+    }
+  }
+}
+
+async function isPlainData(fileSystem: FileSystem, path: string): Promise<boolean> {
+  if (!path.endsWith(".data")) return false;
+  const header = Buffer.alloc(DATA_HEADER_BYTES);
+  try {
+    const handle = await fileSystem.open(path, "read");
+    await handle.read(header, 0).finally(() => handle.close());
+    return decodeDataFileHeader(header, path).keyId === 0;
+  } catch {
+    // The file was set aside for its damage, which must not keep an encrypted store from opening.
+    return false;
   }
 }
 
