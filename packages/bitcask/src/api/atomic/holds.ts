@@ -12,6 +12,9 @@ import type { CommitGroup } from "../../engine/write/write-backlog.js";
 import { notApplied } from "../../model/errors.js";
 import { type LatestState, toKeyText, type Version, type WriteObserver } from "./latest-state.js";
 
+/** When the holds of one take end, by the text of their keys. */
+export type GrantedHolds = Map<string, number>;
+
 export class Holds implements WriteObserver {
   readonly #state: LatestState;
   readonly #index = new HoldIndex();
@@ -52,14 +55,25 @@ export class Holds implements WriteObserver {
   }
 
   /** Holds the versions for the take that has just been queued. */
-  add(versions: readonly Version[], holdMs: number): void {
+  add(versions: readonly Version[], holdMs: number, granted?: GrantedHolds): void {
     const { queue, options, time } = this.#state.store;
     const group = queue.backlog.lastGroup;
     for (const { key, expiresAt } of versions) {
       const keyText = toKeyText(key);
       const lifeMs = expiresAt === 0 ? holdMs : expiresAt + 1 - time.certainNow();
-      this.#index.hold(keyText, options.clock.monotonicMs() + Math.min(holdMs, lifeMs));
+      const untilMs = options.clock.monotonicMs() + Math.min(holdMs, lifeMs);
+      this.#index.hold(keyText, untilMs);
+      granted?.set(keyText, untilMs);
       if (group !== undefined) this.#remember(group, keyText, undefined);
+    }
+  }
+
+  /** Ends the holds of a take that has failed, but none that a later take has on the same keys. */
+  revoke(granted: GrantedHolds): void {
+    for (const [keyText, untilMs] of granted) {
+      const found = this.#index.release(keyText);
+      if (found === untilMs) this.onFree?.(keyText);
+      else if (found !== undefined) this.#index.hold(keyText, found);
     }
   }
 

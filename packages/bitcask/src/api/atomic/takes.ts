@@ -11,7 +11,7 @@ import type { QueuedRecord } from "../../engine/write/write-backlog.js";
 import { RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
 import { createCoding, decodeEntry, type ViewOptions } from "../../model/coding.js";
 import { notApplied } from "../../model/errors.js";
-import { Holds } from "./holds.js";
+import { type GrantedHolds, Holds } from "./holds.js";
 import {
   type ByteEntry,
   type Decision,
@@ -68,13 +68,18 @@ export class Takes {
     this.waiting = new WaitingTakes(state, this.#holds);
   }
 
-  take(range: BoundedRange, options: TakeOptions, decodes?: Decodes): Promise<ByteEntry[]> {
+  /** @param granted receives the holds, for `revoke` */
+  take(range: BoundedRange, options: TakeOptions, decodes?: Decodes, granted?: GrantedHolds): Promise<ByteEntry[]> {
     const { limit = 1, holdMs, waitMs = 0, signal } = options;
-    const decide = (): Decision<ByteEntry[]> => this.#decide(range, limit, holdMs, decodes);
+    const decide = (): Decision<ByteEntry[]> => this.#decide(range, limit, holdMs, decodes, granted);
     const extent = { rows: limit, bytes: this.#state.store.options.maxBatchBytes };
     const needs = () => ({ scope: range, reads: warmRange(this.#state, range, extent) });
     const tryOnce = () => changeWithin(this.#state, 0, options, decide, needs());
     return waitMs > 0 ? this.waiting.run(range, waitMs, signal, tryOnce) : tryOnce();
+  }
+
+  revoke(granted: GrantedHolds): void {
+    this.#holds.revoke(granted);
   }
 
   /** Restores a hold on `key`. It must be called before any write is queued. */
@@ -99,6 +104,7 @@ export class Takes {
     limit: number,
     holdMs?: number,
     decodes?: Decodes,
+    granted?: GrantedHolds,
   ): Decision<ByteEntry[]> {
     const { maxBatchBytes } = this.#state.store.options;
     const held: Version[] = [];
@@ -116,7 +122,7 @@ export class Takes {
     }
     if (held.length === 0) return { records, result: entries };
     this.#holds.checkRoom(held.length);
-    const onQueued = (): void => this.#holds.add(held, holdMs ?? takeHoldMs());
+    const onQueued = (): void => this.#holds.add(held, holdMs ?? takeHoldMs(), granted);
     return { records, result: entries, onQueued };
   }
 }

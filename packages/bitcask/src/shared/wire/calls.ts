@@ -125,7 +125,8 @@ interface Calls {
   /** Owners up to 0.5.0 ignore the second argument, but would refuse it as one of the options. */
   deleteRange(options: DeleteRangeOptions, allowOvertaking: boolean): number;
   /** With a `view` of built-in types, it removes only the entries that decode. */
-  take(options: TakeOptions & { readonly view?: ViewOptions }): ByteEntry[];
+  /** With `isForRemoval`, the hold is a step of a take without `holdMs`, and need not be recorded. */
+  take(options: TakeOptions & { readonly view?: ViewOptions }, isForRemoval?: true): ByteEntry[];
   /** @returns the keys in conflict, if any */
   commit(
     id: number,
