@@ -42,12 +42,13 @@ describe("watch", () => {
   test("prints an object per change and per position with --json", async () => {
     const { stdout } = await (await watching(["-n", "3", "--json"])).ended;
     const lines = stdout.trimEnd().split("\n");
+    const cluster: unknown = expect.stringMatching(/^test-/);
     expect(lines.map((line): unknown => JSON.parse(line))).toEqual([
-      { type: "progress", position: [{ cluster: "test", shard: 0, revision: 1 }] },
+      { type: "progress", position: [{ cluster, shard: 0, revision: 1 }] },
       { type: "put", key: "a\tb", value: "1", revision: 2, ttlMs: 90, shard: 0 },
       { type: "delete", key: "a\tb", revision: 3, shard: 0 },
       { type: "expire", key: { base64: "/w==" }, revision: 4, shard: 0 },
-      { type: "progress", position: [{ cluster: "test", shard: 0, revision: 4 }] },
+      { type: "progress", position: [{ cluster, shard: 0, revision: 4 }] },
     ]);
   });
 

@@ -164,8 +164,18 @@ test("a watch aborted during next() does not skip a buffered change when it resu
 test("a watch position that release 2b353c36 saved in the middle of a batch still resumes correctly", async () => {
   await using server = createTestServer({ clock: "stopped", shards: 1 });
   const { client } = await threeKeys(server);
-  const from = [{ shard: 0, revision: 0, changes: 1, keys: "3irtwthj7m35f", cluster: "test" }];
+  const cluster = (await client.status()).cluster?.clusterId;
+  const from = [{ shard: 0, revision: 0, changes: 1, keys: "3irtwthj7m35f", cluster }];
   expect(await nextKey(client.watch({ from }))).toBe("b");
+});
+
+test("a test server refuses the watch position of another", async () => {
+  await using first = createTestServer();
+  await using second = createTestServer();
+  await using watch = first.client().watch();
+  await watch.next();
+  const resumed = second.client().watch({ from: watch.position });
+  await expect(resumed.next()).rejects.toMatchObject({ code: "CLIENT_COMPACTED" });
 });
 
 test("a position within the initial entries is refused for another range, or without nextKey", async () => {

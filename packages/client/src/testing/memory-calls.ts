@@ -17,7 +17,7 @@ import type { UnaryCalls } from "../gen/unary-calls.js";
 import { toLatin1 } from "../model/keys.js";
 import type { CallOnKeys } from "../model/ports.js";
 import type { StoredEntry } from "./key-table.js";
-import { CLUSTER_ID, getClusterMap, getStatus, NODE_ID } from "./memory-cluster.js";
+import { getClusterMap, getStatus, NODE_ID } from "./memory-cluster.js";
 import type { MemoryKeyspace } from "./memory-keyspaces.js";
 import { checkCounts, needsConsensus, readVersions, writeVersion } from "./memory-quorum.js";
 import { deleteRange, take } from "./memory-ranges.js";
@@ -154,7 +154,7 @@ export const HANDLERS: Pick<Handlers, CallOnKeys> & Partial<Handlers> = {
   },
   getStatus,
   getClusterMap,
-  initCluster: () => ({ clusterId: CLUSTER_ID, serving: true, founders: [], missing: [] }),
+  initCluster: ({ clusterId }) => ({ clusterId, serving: true, founders: [], missing: [] }),
   leave({ store }, { nodeId, cancel }) {
     checkNode(nodeId);
     if (cancel) return { replicas: store.shards.length };

@@ -10,7 +10,6 @@ import type { StoredEntry } from "./key-table.js";
 import type { MemoryState } from "./memory-store.js";
 
 export const ENDPOINT = "titan-test-server:7420";
-export const CLUSTER_ID = "test";
 export const NODE_ID = "test-server";
 const NODE_NUMBER = 1;
 /** The level of the cluster whose behaviour the server has. */
@@ -84,7 +83,7 @@ function clusterStatus(state: MemoryState): ClusterStatus {
   };
   const seen = { reachable: true, clockOffsetMs: 0, troubles: [], version: packageJson.version };
   return {
-    clusterId: CLUSTER_ID,
+    clusterId: state.clusterId,
     epoch: 1,
     replicationFactor: 1,
     featureLevel: FEATURE_LEVEL,

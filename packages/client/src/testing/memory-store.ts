@@ -17,6 +17,7 @@ import type { RequestLimits } from "./refusal.js";
 
 /** All that the calls of a test server work on. */
 export interface MemoryState {
+  readonly clusterId: string;
   readonly store: MemoryStore;
   readonly keyspaces: MemoryKeyspaces;
   readonly snapshots: MemorySnapshots;

@@ -9,7 +9,6 @@ import { fromEntry, isWithin, spanOf } from "@titan/kv-common";
 import { waitFor } from "@titan/platform";
 import type { ShardRevision, WatchRequest, WatchResponse } from "@titan/proto";
 import { NO_BYTES } from "../model/keys.js";
-import { CLUSTER_ID } from "./memory-cluster.js";
 import type { LoggedChange, MemoryShard, MemoryState } from "./memory-store.js";
 import { invalidField } from "./refusal.js";
 
@@ -45,7 +44,7 @@ export async function* watchFrames(
         progress: position.all(),
         compacted: undefined,
         keyspaceNumber: position.keyspace,
-        clusterId: CLUSTER_ID,
+        clusterId: state.clusterId,
       });
     }
     for (const frame of frames) if (!signal.aborted) yield frame;

@@ -1,6 +1,7 @@
 /** A server in memory, for unit tests of programs that use this client. */
 
 import type { InputOf, UncheckedValues, ValueOf, ValuesOption } from "@titan/kv-common";
+import { randomHex } from "@titan/platform";
 import { readTable } from "@titan/platform/option-table";
 import type { TitanClient as Client } from "../features/client/api.js";
 import type { KeyOf, KeysOption } from "../model/keys.js";
@@ -118,6 +119,7 @@ class MemoryServer implements TestServer {
     const store = new MemoryStore({ shards, historyChanges }, nowMs);
     const keyspaces = new MemoryKeyspaces();
     this.#state = {
+      clusterId: `test-${randomHex(systemRandom, 16)}`,
       store,
       keyspaces,
       snapshots: new MemorySnapshots(store, keyspaces),
