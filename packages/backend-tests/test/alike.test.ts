@@ -149,6 +149,28 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
     expect((await db.txn({ then, otherwise: undefined })).succeeded).toBe(true);
   });
 
+  test("a read may have its key or bound overwritten as soon as it has returned", async () => {
+    const db = (await open())();
+    await db.putMany(Object.entries({ a: 1, b: 2 }));
+    const reusing = <T>(call: (key: Uint8Array) => T): T => {
+      const key = Buffer.from("a");
+      const result = call(key);
+      key.write("b");
+      return result;
+    };
+    const entry = { key: "a", value: 1 };
+    expect(await reusing((key) => db.getEntry(key))).toMatchObject(entry);
+    expect(await reusing((key) => db.getMany([key, key]))).toEqual([1, 1]);
+    expect(await Array.fromAsync(reusing((prefix) => db.entries({ prefix })))).toMatchObject([entry]);
+    await using ofKey = reusing((key) => db.watch({ key, initial: true }));
+    await using ofRange = reusing((prefix) => db.watch({ prefix, initial: true }));
+    for (const watch of [ofKey, ofRange]) expect((await watch.next()).value).toMatchObject(entry);
+    await db.delete("a");
+    const taken = reusing((prefix) => db.take({ prefix, waitMs: 5_000 }));
+    await db.put("a", 1);
+    expect(await taken).toMatchObject([entry]);
+  });
+
   test("watch refuses a key that is undefined", async () => {
     const db = (await open())();
     expect(() => db.watch({ key: undefined })).toThrow("key is undefined");

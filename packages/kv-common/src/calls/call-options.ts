@@ -3,7 +3,7 @@
  * and passes the list to `checkOptions`, which refuses a misspelled option.
  */
 
-import { checkOptions, type OptionNames, refuseUnknownNames } from "@titan/platform";
+import { checkOptions, isBytes, type OptionNames, refuseUnknownNames } from "@titan/platform";
 import type * as api from "../api/requests.js";
 import type { TransactionOptions } from "../api/transaction.js";
 import type { WatchOptions } from "../api/watch.js";
@@ -66,6 +66,21 @@ export function checkWatchOptions(
   throw new TypeError(
     "key is undefined, so watch() would report other keys too; give it a value, or leave it out",
   );
+}
+
+const KEY_OPTIONS = ["key", "prefix", "gt", "gte", "lt", "lte", "start", "end"];
+
+/** Copies the keys and bounds that are bytes, for a call that reads them after it has returned. */
+export function withOwnBounds<Options extends object>(options: Options): Options {
+  let own = options;
+  for (const name of KEY_OPTIONS) {
+    const bound = (options as Record<string, unknown>)[name];
+    if (!isBytes(bound)) continue;
+    // Options may be inherited, so the copy has the original as its prototype.
+    if (own === options) own = Object.setPrototypeOf({ ...options }, options) as Options;
+    Object.defineProperty(own, name, { value: new Uint8Array(bound), enumerable: true });
+  }
+  return own;
 }
 
 export function toLimit({ limit = Number.POSITIVE_INFINITY }: api.OrderedRange): number {

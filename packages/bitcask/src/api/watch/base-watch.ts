@@ -1,5 +1,5 @@
 /** Turns the stored entries and the changes of a subscription into events. */
-import { checkWatchOptions } from "@titan/kv-common";
+import { checkWatchOptions, withOwnBounds } from "@titan/kv-common";
 import { type Clock, guardListener } from "@titan/platform";
 import type { StoredChange, Subscription } from "../../engine/watch-feed.js";
 import type { Coding } from "../../model/coding.js";
@@ -38,7 +38,7 @@ export abstract class BaseWatch<V, K extends Key> implements Watch<Event<V, K>> 
     checkWatchOptions(options, OPTIONS);
     this.#clock = clock;
     this.#coding = coding;
-    this.#events = this.run({ ...options });
+    this.#events = this.run(withOwnBounds({ ...options }));
   }
 
   /** Subscribes at the first `next()`, yields the events of `deliver`, and unsubscribes. */

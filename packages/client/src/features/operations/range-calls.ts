@@ -1,6 +1,6 @@
 /** The calls on ranges of keys: reading, counting and deleting them. */
 import type * as kv from "@titan/kv-common";
-import { checkDeletedRange, ORDERED_RANGE, skippingErrors } from "@titan/kv-common";
+import { checkDeletedRange, ORDERED_RANGE, skippingErrors, withOwnBounds } from "@titan/kv-common";
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { KeyValue, ScanRequest } from "@titan/proto";
 import { partlyDone } from "../../call/many.js";
@@ -77,7 +77,7 @@ export function scanRange<Row>(
   toRow: (found: KeyValue) => Row,
   quorum?: ScanRequest["quorum"],
 ): AsyncIterableIterator<Row> {
-  return view.transactions.guardSteps(new PageRows(pagesOf(view, options, toRow, quorum)));
+  return view.transactions.guardSteps(new PageRows(pagesOf(view, withOwnBounds(options), toRow, quorum)));
 }
 
 function toRequest(

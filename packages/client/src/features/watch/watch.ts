@@ -1,7 +1,7 @@
 /** The options and events of `watch()`, and the position up to which the caller has taken them. */
 
 import type * as kv from "@titan/kv-common";
-import { COLLECTION } from "@titan/kv-common";
+import { COLLECTION, withOwnBounds } from "@titan/kv-common";
 import { guardListener, onAbort } from "@titan/platform";
 import { type Change, ChangeKind, type ShardRevision, type WatchRequest } from "@titan/proto";
 import { tokenOf } from "@titan/ring";
@@ -119,7 +119,7 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
 
   constructor(view: View<V, K>, options: WatchOptions) {
     this.#view = view;
-    this.#options = options;
+    this.#options = withOwnBounds(options);
     this.#events = this.#run();
   }
 
