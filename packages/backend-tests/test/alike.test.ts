@@ -171,11 +171,12 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
     expect(await taken).toMatchObject([entry]);
   });
 
-  test("watch refuses a key that is undefined", async () => {
+  test("watch refuses a key or prefix that is undefined", async () => {
     const db = (await open())();
     expect(() => db.watch({ key: undefined })).toThrow("key is undefined");
     expect(() => db.watch({ key: undefined, prefix: "k" })).toThrow("key is undefined");
-    await using watch = db.watch({ prefix: undefined });
+    expect(() => db.watch({ prefix: undefined })).toThrow("prefix is undefined");
+    await using watch = db.watch({ key: "k", prefix: undefined });
     expect((await watch.next()).value).toMatchObject({ type: "progress" });
   });
 

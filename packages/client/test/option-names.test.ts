@@ -88,3 +88,8 @@ test("a flag that is not a boolean is refused, and so is a wrong timeout of obse
   await expect(first(observe("5"))).rejects.toThrow(TypeError);
   await expect(first(observe(0))).rejects.toThrow(RangeError);
 });
+
+test("a mirror refuses a prefix that is undefined", async () => {
+  await using server = createTestServer();
+  await expect(server.client().mirror({ prefix: undefined })).rejects.toThrow("prefix is undefined");
+});

@@ -56,16 +56,20 @@ export function checkTxnFields(request: { readonly if?: unknown }, call: string)
   );
 }
 
-/** @throws TypeError for an unknown option, or a `key` that is present but `undefined` */
+/** @throws TypeError for an unknown option, or a `key` or `prefix` that is present but `undefined` */
 export function checkWatchOptions(
-  options: { readonly key?: unknown } | undefined,
+  options: { readonly key?: unknown; readonly prefix?: unknown } | undefined,
   known: object,
+  call = "watch()",
 ): void {
-  checkOptions(options, known, "watch()");
-  if (!options || options.key !== undefined || !("key" in options)) return;
-  throw new TypeError(
-    "key is undefined, so watch() would report other keys too; give it a value, or leave it out",
-  );
+  checkOptions(options, known, call);
+  if (!options || options.key !== undefined) return;
+  for (const name of ["key", "prefix"] as const) {
+    if (options[name] !== undefined || !(name in options)) continue;
+    throw new TypeError(
+      `${name} is undefined, so ${call} would report other keys too; give it a value, or leave it out`,
+    );
+  }
 }
 
 const KEY_OPTIONS = ["key", "prefix", "gt", "gte", "lt", "lte", "start", "end"];

@@ -1,7 +1,7 @@
 /** A read-only map in memory that follows a range of keys. */
 
 import { inspect } from "node:util";
-import { checkSteps } from "@titan/kv-common";
+import { checkSteps, checkWatchOptions } from "@titan/kv-common";
 import {
   bindContext,
   checkOptions,
@@ -112,7 +112,7 @@ export class LiveMirror<V> implements Mirror<V> {
    * @throws ClientError `CLIENT_RESOURCE_EXHAUSTED`, `CLIENT_TIMEOUT`, and those of a watch
    */
   static async open<V>(view: View<V, string>, options: MirrorOptions): Promise<Mirror<V>> {
-    checkOptions(options, MIRROR_OPTIONS, "mirror()");
+    checkWatchOptions(options, MIRROR_OPTIONS, "mirror()");
     if (options.onError !== undefined && typeof options.onError !== "function") {
       throw new TypeError("onError must be a function");
     }
