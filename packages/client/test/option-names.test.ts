@@ -91,5 +91,7 @@ test("a flag that is not a boolean is refused, and so is a wrong timeout of obse
 
 test("a mirror refuses a prefix that is undefined", async () => {
   await using server = createTestServer();
-  await expect(server.client().mirror({ prefix: undefined })).rejects.toThrow("prefix is undefined");
+  await expect(server.client().mirror({ prefix: undefined })).rejects.toThrow(
+    "prefix is undefined",
+  );
 });

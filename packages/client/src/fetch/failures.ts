@@ -111,6 +111,18 @@ export function wrongCluster(expected: string, found: string, wasRefused: boolea
   });
 }
 
+/**
+ * The failure for an answer that could be any cluster's. It is temporary, since a node that is just
+ * starting has no ID yet. As in any outage, later writes wait for a probe and are not sent.
+ */
+export function missingClusterId(): RpcFailure {
+  return bareFailure(
+    STATUS.UNAVAILABLE,
+    "the response lacks Titan-Cluster-Id, so it may be another cluster's: " +
+      "a proxy must pass on the Titan-… headers, and its CORS rules must expose them",
+  );
+}
+
 /** The failure for a `fetch` that has rejected. */
 export function networkFailure(error: unknown, options: ResolvedFetchOptions): RpcFailure {
   const cause = isRecord(error) ? error["cause"] : undefined;

@@ -32,6 +32,7 @@ import {
   checkStatus,
   innerFailure,
   isSilence,
+  missingClusterId,
   networkFailure,
   ofCopy,
   ofResendable,
@@ -70,6 +71,13 @@ const LARGE_BYTES = 64 * 1024;
 const PROBE = probeRequest(Number.MAX_SAFE_INTEGER);
 const CLUSTER_ID = "titan-cluster-id";
 const PROMOTED_FROM = "titan-promoted-from";
+/** A node answers these before it belongs to a cluster, and then has no ID to send. */
+const NEED_NO_CLUSTER: ReadonlySet<Method> = new Set<Method>([
+  "getStatus",
+  "initCluster",
+  "getLogLevels",
+  "setLogLevel",
+]);
 /** A method that was answered this recently probably needs no new CORS preflight. */
 const PREFLIGHT_MS = 30_000;
 const REQUEST_ID_BYTES = 16;
@@ -384,12 +392,15 @@ export class FetchConnection implements Connection {
       // only slow a slow link further.
       if (message.length > LARGE_BYTES) count();
       onSend?.();
-      const body = await this.#post(`${service.fullName}/${name}`, headers, message, signal);
+      const response = await this.#post(`${service.fullName}/${name}`, headers, message, signal);
+      const lacksId = !response.headers.has(CLUSTER_ID) && !NEED_NO_CLUSTER.has(method);
       count();
       this.#answeredAtMs.set(method, this.#clock.monotonicMs());
       let isFirst = true;
       const { maxMessageBytes } = this.#options;
-      for await (const bytes of messagesOf(body, maxMessageBytes, signal, this.#clock)) {
+      for await (const bytes of messagesOf(response.body, maxMessageBytes, signal, this.#clock)) {
+        // A refusal may precede the node's check of the ID, and has no message.
+        if (lacksId) throw missingClusterId();
         // Only the first message counts as a sign of life, since later ones say nothing about the
         // other connections.
         if (isFirst) this.#liveness.heard();
@@ -431,13 +442,13 @@ export class FetchConnection implements Connection {
     };
   }
 
-  /** @returns the body of a response in gRPC-Web @throws RpcFailure */
+  /** @returns a response in gRPC-Web @throws RpcFailure */
   async #post(
     path: string,
     headers: Record<string, string>,
     message: Uint8Array,
     signal: AbortSignal,
-  ): Promise<Response["body"]> {
+  ): Promise<Response> {
     const { url, maxMessageBytes, uncached, fetch: send = this.#globalFetch.send } = this.#options;
     if (message.length > maxMessageBytes) {
       const problem = `the request has ${message.length} bytes, and the limit is ${maxMessageBytes}`;
@@ -471,7 +482,7 @@ export class FetchConnection implements Connection {
       const isGrpcWeb = MEDIA_TYPE.test(response.headers.get("content-type") ?? "");
       if (response.status !== 200 || !isGrpcWeb)
         throw proxyFailure(response, this.#clock.wallMs?.());
-      return response.body;
+      return response;
     } catch (error) {
       discard(response.body);
       throw error;

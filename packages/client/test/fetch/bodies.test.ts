@@ -7,7 +7,10 @@ import { expect, test, vi } from "vitest";
 import { toFrame } from "../../src/fetch/frames.js";
 import { TitanClient } from "../../src/fetch/index.js";
 
-const headers = new Headers({ "content-type": "application/grpc-web+proto" });
+const headers = new Headers({
+  "content-type": "application/grpc-web+proto",
+  "titan-cluster-id": "c0",
+});
 const FOUND = Buffer.concat([
   toFrame(
     GetResponse.encode(GetResponse.create({ found: true, value: Buffer.from("v") })).finish(),

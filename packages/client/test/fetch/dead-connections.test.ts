@@ -27,7 +27,9 @@ async function afterIdling(dead: number, death: string) {
       await new Promise(() => {});
     }
     const body = Buffer.concat([toFrame(to.endsWith("/OpenSession") ? SESSION : Buffer.of()), OK]);
-    return new Response(body, { headers: { "content-type": "application/grpc-web+proto" } });
+    return new Response(body, {
+      headers: { "content-type": "application/grpc-web+proto", "titan-cluster-id": "c0" },
+    });
   };
   const schedule = (delayMs: number, callback: () => void) => {
     const timer = setTimeout(callback, delayMs);

@@ -7,7 +7,7 @@ import { type ClientOptions, TitanClient } from "../../src/fetch/index.js";
 type Answer = PipelineAnswer["answer"];
 
 const OK = toFrame(Buffer.from("grpc-status:0\r\n")).fill(0x80, 0, 1);
-const HEADERS = { "content-type": "application/grpc-web+proto" };
+const HEADERS = { "content-type": "application/grpc-web+proto", "titan-cluster-id": "c0" };
 const KEYS = ["a", "b", "c", "d", "e"];
 const LONG = { timeoutMs: 120_000 };
 

@@ -34,7 +34,9 @@ async function abandonSnapshot() {
       await new Promise((resolve) => setTimeout(resolve, ANSWER_MS));
     }
     const body = Buffer.concat([toFrame(isOpening ? SNAPSHOT : Buffer.of()), OK]);
-    return new Response(body, { headers: { "content-type": "application/grpc-web+proto" } });
+    return new Response(body, {
+      headers: { "content-type": "application/grpc-web+proto", "titan-cluster-id": "c0" },
+    });
   };
   const schedule = (delayMs: number, callback: () => void) => {
     const timer = setTimeout(callback, delayMs);

@@ -8,7 +8,7 @@ import { toFrame } from "../../src/fetch/frames.js";
 import { type ClientOptions, isClientError, TitanClient } from "../../src/fetch/index.js";
 
 const url = "https://kv.example.com/titan/";
-const GRPC_WEB = { "content-type": "application/grpc-web+proto" };
+const GRPC_WEB = { "content-type": "application/grpc-web+proto", "titan-cluster-id": "c0" };
 const trailer = (text: string) => toFrame(Buffer.from(text)).fill(0x80, 0, 1);
 const OK = trailer("grpc-status:0\r\n");
 const STORED = toFrame(PutResponse.encode(PutResponse.create({ revision: 7 })).finish());
@@ -66,7 +66,7 @@ test("a call sends one HTTP request under the base URL's path, with the deadline
     [
       "https://kv.example.com/titan/titan.v1.KvService/Put",
       {
-        ...GRPC_WEB,
+        "content-type": "application/grpc-web+proto",
         authorization: "Bearer t",
         "grpc-timeout": "5000m",
         "titan-request-id": expect.stringMatching(/^[\w-]{22}$/),
@@ -200,6 +200,26 @@ test.each([
   expect(methods()).toEqual(["OpenSession", "Put"]);
   const strict = answered(responses(), { exactlyOnce: true }).client;
   await expect(strict.put("k", "v")).rejects.toMatchObject({ outcome: "not-applied" });
+});
+
+test.each([
+  { exactlyOnce: undefined, outcome: "not-applied", puts: 0 },
+  { exactlyOnce: false, outcome: "unknown", puts: 1 },
+])("an answer without the cluster's ID is refused: %o", async ({ exactlyOnce, outcome, puts }) => {
+  let sent = 0;
+  const fetch = async (to: string): Promise<Response> => {
+    if (to.endsWith("/Put")) sent += 1;
+    const response = frames(toFrame(Buffer.of()), OK);
+    response.headers.delete("titan-cluster-id");
+    return response;
+  };
+  await using client = new TitanClient({ url, fetch, exactlyOnce, retry: { maxAttempts: 2 } });
+  const message = expect.stringContaining("lacks Titan-Cluster-Id") as string;
+  const refused = { code: "CLIENT_UNAVAILABLE", message };
+  await expect(client.put("k", "v")).rejects.toMatchObject({ ...refused, outcome });
+  await expect(client.put("k", "v")).rejects.toMatchObject({ ...refused, outcome: "not-applied" });
+  await expect(client.get("k")).rejects.toMatchObject(refused);
+  expect(sent).toBe(puts);
 });
 
 test("a write that a different cluster has accepted fails with an unknown outcome", async () => {

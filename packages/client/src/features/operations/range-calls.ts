@@ -77,7 +77,9 @@ export function scanRange<Row>(
   toRow: (found: KeyValue) => Row,
   quorum?: ScanRequest["quorum"],
 ): AsyncIterableIterator<Row> {
-  return view.transactions.guardSteps(new PageRows(pagesOf(view, withOwnBounds(options), toRow, quorum)));
+  return view.transactions.guardSteps(
+    new PageRows(pagesOf(view, withOwnBounds(options), toRow, quorum)),
+  );
 }
 
 function toRequest(

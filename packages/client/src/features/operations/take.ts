@@ -5,7 +5,9 @@ import {
   TAKE_OPTIONS,
   takeChecked,
   takeDecodable,
-  takeHoldMs, withOwnBounds } from "@titan/kv-common";
+  takeHoldMs,
+  withOwnBounds,
+} from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
 import type { KeyValue } from "@titan/proto";
 import type { ClientError } from "../../model/errors.js";
@@ -32,7 +34,9 @@ export async function take<V, K extends Key>(
   checkDeletedRange(given, TAKE_OPTIONS, "take()");
   // The caller may reuse its object while this call waits. Options may also be inherited.
   const names = Object.keys(TAKE_OPTIONS) as (keyof TakeOptions)[];
-  const options: TakeOptions = withOwnBounds(Object.fromEntries(names.map((name) => [name, given?.[name]])));
+  const options: TakeOptions = withOwnBounds(
+    Object.fromEntries(names.map((name) => [name, given?.[name]])),
+  );
   const waitMs = options.waitMs ?? 0;
   if (typeof waitMs !== "number" || !(waitMs >= 0)) checkInteger(waitMs, "waitMs", 0);
   const mayRemoveUndecodable = options.holdMs === undefined && !view.codec.isRaw;
