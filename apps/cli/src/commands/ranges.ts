@@ -168,7 +168,9 @@ async function watch(context: CommandContext, text: string | undefined, flags: W
   }
   if (flags.positions && !print.isJson) throw new UsageError("--positions needs --json");
   const options = {
-    ...(flags.key === undefined ? { ...range, prefix: range.prefix ?? "" } : { key: toKey(flags.key, context) }),
+    ...(flags.key === undefined
+      ? { ...range, prefix: range.prefix ?? "" }
+      : { key: toKey(flags.key, context) }),
     from: flags.from,
     signal: call.signal,
   };

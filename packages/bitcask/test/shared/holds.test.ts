@@ -48,6 +48,7 @@ test.each(["the owner", "a member"])(
 test("a take without holdMs drains a full disk, also if its codec needs a hold", async () => {
   const { disk, owner, freeAfterKill } = await openJobs();
   const codec = {
+    name: "text",
     encode: (text: string) => Buffer.from(text),
     decode: (bytes: Uint8Array) => Buffer.from(bytes).toString(),
   };

@@ -69,9 +69,15 @@ export class Takes {
   }
 
   /** @param granted receives the holds, for `revoke` */
-  take(range: BoundedRange, options: TakeOptions, decodes?: Decodes, granted?: GrantedHolds): Promise<ByteEntry[]> {
+  take(
+    range: BoundedRange,
+    options: TakeOptions,
+    decodes?: Decodes,
+    granted?: GrantedHolds,
+  ): Promise<ByteEntry[]> {
     const { limit = 1, holdMs, waitMs = 0, signal } = options;
-    const decide = (): Decision<ByteEntry[]> => this.#decide(range, limit, holdMs, decodes, granted);
+    const decide = (): Decision<ByteEntry[]> =>
+      this.#decide(range, limit, holdMs, decodes, granted);
     const extent = { rows: limit, bytes: this.#state.store.options.maxBatchBytes };
     const needs = () => ({ scope: range, reads: warmRange(this.#state, range, extent) });
     const tryOnce = () => changeWithin(this.#state, 0, options, decide, needs());
