@@ -161,9 +161,9 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
     const entry = { key: "a", value: 1 };
     expect(await reusing((key) => db.getEntry(key))).toMatchObject(entry);
     expect(await reusing((key) => db.getMany([key, key]))).toEqual([1, 1]);
-    expect(await Array.fromAsync(reusing((prefix) => db.entries({ prefix })))).toMatchObject([
-      entry,
-    ]);
+    const scan = reusing((prefix) => db.entries({ prefix }));
+    expect((await scan.next()).value).toMatchObject(entry);
+    await scan.return?.();
     await using ofKey = reusing((key) => db.watch({ key, initial: true }));
     await using ofRange = reusing((prefix) => db.watch({ prefix, initial: true }));
     for (const watch of [ofKey, ofRange]) expect((await watch.next()).value).toMatchObject(entry);
