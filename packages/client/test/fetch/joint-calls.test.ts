@@ -59,10 +59,12 @@ function serve(special: Record<string, Answer> = {}, options: Partial<ClientOpti
   return { client, state };
 }
 
-test("a getMany is one request, and a few calls go alone", async () => {
+const SEPARATELY = { ...LONG, consistent: false };
+
+test("the separate reads of a getMany are one request, and a few calls go alone", async () => {
   const { client, state } = serve();
-  expect(await client.getMany(KEYS, LONG)).toEqual(KEYS);
-  expect(await client.getMany(["a", "b"], LONG)).toEqual(["alone", "alone"]);
+  expect(await client.getMany(KEYS, SEPARATELY)).toEqual(KEYS);
+  expect(await client.getMany(["a", "b"], SEPARATELY)).toEqual(["alone", "alone"]);
   expect(state.methods).toEqual(["Pipeline", "Get", "Get"]);
 });
 
@@ -99,7 +101,7 @@ test.each([403, 404, 413])(
     const { client, state } = serve({}, { retry: { maxAttempts: 1 } });
     state.gatewayStatus = status;
     for (let round = 0; round < 2; round += 1)
-      expect(await client.getMany(KEYS, LONG)).toEqual(KEYS.map(() => "alone"));
+      expect(await client.getMany(KEYS, SEPARATELY)).toEqual(KEYS.map(() => "alone"));
     expect(state.methods.filter((method) => method === "Pipeline")).toHaveLength(1);
   },
 );

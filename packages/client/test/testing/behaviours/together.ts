@@ -1,5 +1,5 @@
 /** Atomic calls on several keys. */
-import { type Behaviour, endOf, gather, readRefused, refused } from "./behaviour.js";
+import { type Behaviour, endOf, gather, refused } from "./behaviour.js";
 
 /** Keys on different shards, and the numbers of those shards in any cluster that has sixteen. */
 const APART = ["a", "b", "c", "d"];
@@ -76,7 +76,7 @@ export const TOGETHER: readonly Behaviour[] = [
     ],
   },
   {
-    title: "a consistent read keeps the order of its keys, and has the limits of a batch",
+    title: "a consistent read keeps the order of its keys, also beyond the limits of a batch",
     async run({ client, prefix }) {
       const [a, b, c] = [`{a}${prefix}`, `{b}${prefix}`, `{c}${prefix}`];
       await client.putMany([
@@ -91,12 +91,8 @@ export const TOGETHER: readonly Behaviour[] = [
     gives: [
       [],
       [1_000_000, undefined, 0, 0],
-      readRefused("CLIENT_RESOURCE_EXHAUSTED", "RESPONSE_TOO_LARGE", { limit: "4194304" }),
-      readRefused("CLIENT_INVALID_ARGUMENT", "BATCH_TOO_LARGE", {
-        limit: "10000",
-        actual: "10001",
-        unit: "operations",
-      }),
+      [0, ...Array.from({ length: 5 }, () => 1_000_000)],
+      Array.from({ length: 10_001 }, () => 0),
     ],
   },
   {
