@@ -90,8 +90,8 @@ export function registerPromote(program: CliCommand): void {
 
 const PROMOTE_HELP = `
 Stop the primary first. Unless all its addresses refuse the connection, add --primary-is-stopped.
-Writes that its backup had not saved are lost. If the command is interrupted, repeat it. --timeout
-applies to each call, and is 30s by default.
+A standby can have only what has left the primary, so writes that its backup had not saved are lost.
+If the command is interrupted, repeat it. --timeout applies to each call, and is 30s by default.
 
 Examples:
   titan promote s3://backups/titan --endpoint standby:7420

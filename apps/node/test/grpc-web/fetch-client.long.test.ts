@@ -149,7 +149,9 @@ test.each([400, 404, 431])(
     for (const view of [client, client.view({ keyspace })]) {
       await view.put("gate/a", keyspace);
       await view.putMany(["gate/b", "gate/c"].map((key) => ({ key, value: keyspace })));
-      expect(await view.getMany(["gate/a", "gate/c"])).toEqual([keyspace, keyspace]);
+      const keys = ["gate/a", "gate/c"];
+      expect(await view.getMany(keys, { consistent: false })).toEqual([keyspace, keyspace]);
+      await expect(view.getMany(keys)).rejects.toMatchObject({ outcome: "not-applied" });
     }
     await using strict = connect({ fetch: gateway, exactlyOnce: true });
     await expect(strict.put("gate/a", "v")).rejects.toMatchObject({ outcome: "not-applied" });

@@ -74,7 +74,8 @@ export const PREFETCH: unique symbol = Symbol.for("@titan/bitcask.prefetch");
  * write says in `outcome` whether it happened. After a failed write or fsync every call fails with
  * the same code until the store is reopened.
  *
- * The buffer of a key, value or bound can be reused as soon as the call has returned. A returned key or value has a buffer of its own.
+ * The buffer of a key, value or bound can be reused as soon as the call has returned. A returned
+ * key or value has a buffer of its own.
  */
 export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | string> {
   /** Gives `queueOf` and `changesOf` access to private fields without adding a public member. */

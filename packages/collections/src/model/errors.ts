@@ -5,7 +5,7 @@ import type { Scalar } from "./field-types.js";
 export type CollectionErrorCode =
   /** Another record has this primary key, or this value in the unique `index`. In a queue, the key is in use, or the dead letter is outdated. */
   | "COLLECTION_DUPLICATE"
-  /** A primary key or an indexed field has an unsupported type or is too long; an index build found a record whose schema default is not stored; or a query bound has a type that the field cannot hold. */
+  /** A primary key or an indexed field has an unsupported type or is too long; an index build found a record whose schema default is not stored; a tool without the schema cannot check a unique value; or a query bound has a type that the field cannot hold. */
   | "COLLECTION_NOT_INDEXABLE"
   /** The function of `update` returned a record with another primary key, or the schema converts the key passed to `update`, `delete` or `watch`, for example to lower case. */
   | "COLLECTION_KEY_CHANGED"

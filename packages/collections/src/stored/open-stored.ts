@@ -176,7 +176,8 @@ function writesOf(context: Context, refusal: string | undefined, isNormalized: b
     insert: async (record, call) => storable().insert(plain(record), call),
     putMany: async (many, call) => storable().putMany(many.map(plain), call),
     insertMany: async (many, call) => storable().insertMany(many.map(plain), call),
-    patch: async (key, fields, call) => storable((field) => field in Object(fields)).patch(key, fields, call),
+    patch: async (key, fields, call) =>
+      storable((field) => field in Object(fields)).patch(key, fields, call),
     delete: async (key, call) => writable().delete(key, call),
     async replace(key, seen, next, call) {
       if (next !== REMOVE) layout.idIn(plain(next));
