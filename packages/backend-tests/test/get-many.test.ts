@@ -24,9 +24,10 @@ test.each([
   const write = (value: string) => db.batch(keys.map((key) => ({ type: "put", key, value })));
   if (others === LARGE) await db.putMany(LARGE.map((key) => [key, "x".repeat(1_000_000)]));
   await write("first");
-  let isReading = true;
+  const reading = new AbortController();
   const writer = (async () => {
-    for (let round = 0; isReading && round < 100_000; round++) await write(String(round));
+    for (let round = 0; !reading.signal.aborted && round < 100_000; round++)
+      await write(String(round));
   })();
   try {
     for (let read = 0; read < reads; read++) {
@@ -35,7 +36,7 @@ test.each([
       expect(new Set([...values.slice(0, 4), ...values.slice(-4)]).size).toBe(1);
     }
   } finally {
-    isReading = false;
+    reading.abort();
     await writer;
   }
 });

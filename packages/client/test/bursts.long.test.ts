@@ -78,7 +78,10 @@ test("each write of a burst has its own commit and result", async () => {
   expect(ends.filter((end) => end === false)).toHaveLength(10);
   expect(ends[200]).toBe("not-applied");
   expect(sent.commits).toBe(500);
-  expect(await finish(client.getMany(["k199", "k200"]))).toEqual(["v", undefined]);
+  expect(await finish(client.getMany(["k199", "k200"], { consistent: false }))).toEqual([
+    "v",
+    undefined,
+  ]);
 });
 
 test("a conflict among concurrent writes retries only the conflicting call", async () => {
@@ -96,7 +99,7 @@ test("a conflict among concurrent writes retries only the conflicting call", asy
     }),
   );
   expect(attempts).toEqual(attempts.map((_, index) => (index === 20 ? 2 : 1)));
-  expect(await other.getMany(["k19", "k20"])).toEqual(["v", "other"]);
+  expect(await other.getMany(["k19", "k20"], { consistent: false })).toEqual(["v", "other"]);
 });
 
 test("an aborted call says whether its commit had been sent", async () => {
@@ -115,7 +118,10 @@ test("an aborted call says whether its commit had been sent", async () => {
   stops[19]?.abort();
   const ends = await finish(burst);
   expect(ends.slice(17)).toEqual([undefined, "unknown", "not-applied"]);
-  expect(await finish(client.getMany(["k17", "k19"]))).toEqual(["v", undefined]);
+  expect(await finish(client.getMany(["k17", "k19"], { consistent: false }))).toEqual([
+    "v",
+    undefined,
+  ]);
 });
 
 test("writes that are stuck on a failed shard do not hold back the others of their group", async () => {

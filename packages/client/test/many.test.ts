@@ -19,7 +19,10 @@ test("many keys are written and read in order, within the client's concurrency l
   const client = clientOf([node.endpoint], { maxConcurrentCalls: 8, maxQueuedCalls: 0 });
   await client.putMany(entries);
   const keys = [...entries.map(({ key }) => key), "missing"];
-  expect(await client.getMany(keys)).toEqual([...entries.map(({ value }) => value), undefined]);
+  expect(await client.getMany(keys, { consistent: false })).toEqual([
+    ...entries.map(({ value }) => value),
+    undefined,
+  ]);
   expect(node.peak).toBeLessThanOrEqual(8);
   expect(await client.getMany([])).toEqual([]);
 });
@@ -59,9 +62,9 @@ test("one deadline covers all entries of a bulk call", async () => {
   const clock = new ManualClock();
   const client = clientOf([node.endpoint], { maxConcurrentCalls: 2 }, { clock });
   node.misbehave = () => clock.advance(10);
-  expect(await failureOf(client.getMany(Array(COUNT).fill("k"), { timeoutMs: 200 }))).toMatchObject(
-    { code: "CLIENT_TIMEOUT", outcome: "not-applied" },
-  );
+  expect(
+    await failureOf(client.getMany(Array(COUNT).fill("k"), { timeoutMs: 200, consistent: false })),
+  ).toMatchObject({ code: "CLIENT_TIMEOUT", outcome: "not-applied" });
   expect(node.count("get")).toBeLessThan(COUNT / 10);
 });
 
@@ -158,7 +161,10 @@ test("putMany stores the last entry for a duplicate key, however slow the earlie
     ["b", "only"],
     [Buffer.from("a"), "last"],
   ]);
-  expect([await client.getMany(["a", "b"]), node.count("put")]).toEqual([["last", "only"], 2]);
+  expect([await client.getMany(["a", "b"], { consistent: false }), node.count("put")]).toEqual([
+    ["last", "only"],
+    2,
+  ]);
 });
 
 test("bulk calls accept Sets, and generators that reuse the objects they yield", async () => {

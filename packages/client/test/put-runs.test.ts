@@ -22,7 +22,7 @@ test("putMany's puts share one timer, and stay in order with other calls", async
   const run = client.putMany(entries);
   expect(timers.mock.calls.length).toBeLessThan(5);
   await Promise.all([earlier, run, client.put("k1", "later")]);
-  expect(await client.getMany(["k0", "k1"])).toEqual(["v0", "later"]);
+  expect(await client.getMany(["k0", "k1"], { consistent: false })).toEqual(["v0", "later"]);
 });
 
 test("each put of a putMany takes one maxConcurrentCalls slot, and releases it", async () => {

@@ -4,6 +4,7 @@ import { Buffer } from "node:buffer";
 import type { BatchOperation, QuorumOptions } from "@titan/client";
 import { type ImportEntry, type ImportOptions, InputError } from "@titan/kv-common/import";
 import { createEntryReader } from "@titan/kv-common/import-reader";
+import { Option } from "commander";
 import { decodeArgument } from "../encoding.js";
 import { UsageError } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
@@ -48,7 +49,10 @@ export function registerBatch(program: CliCommand): void {
     )
     .fileArgument()
     .argument("[pairs...]", "instead of a file: KEY VALUE [KEY VALUE ...]")
-    .option("--non-atomic", "apply each shard's part separately, which is faster");
+    .option("--non-atomic", "apply each shard's part separately, which is faster")
+    .addOption(
+      new Option("--atomic", "apply all or nothing, as by default").conflicts("nonAtomic"),
+    );
   withBypass(withRecordOptions(command))
     .addHelpText("after", BATCH_HELP)
     .run(async (context, first: string | undefined, rest: string[], flags: BatchFlags) => {

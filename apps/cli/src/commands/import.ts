@@ -202,7 +202,7 @@ async function store(context: CommandContext, { file, flags, reader }: Pass): Pr
     if (!acceptLoss) {
       throw new CommandFailure(`all keys were stored, but ${late}`, {
         code: "EXPIRY_LATE",
-        advice: "Repeat the import to correct this, or pass --accept-loss to allow it.",
+        advice: `Repeat the import${reader.hasCollectionKeys ? " with --bypass-collections" : ""} to correct this, or pass --accept-loss to allow it.`,
         outcome: "unknown",
         exitCode: EXIT.failed,
       });

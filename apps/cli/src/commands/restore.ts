@@ -29,6 +29,7 @@ interface RestoreFlags extends TransferFlags {
   readonly bypassCollections?: true;
   readonly dryRun?: true;
   readonly acceptInDoubt?: true;
+  readonly acceptSkew?: true;
   readonly acceptPartial?: true;
 }
 
@@ -50,7 +51,7 @@ export function registerRestore(program: CliCommand): void {
     .option("--only-missing", "put back the keys that are missing, and keep all others")
     .option("--into <keyspace>", "restore one keyspace under this name, beside the current data")
     .option("--replace", "make the keyspace or prefix as it was: overwrite and delete keys")
-    .option("--force", "replace despite an empty, incomplete or old backup; trust --at")
+    .option("--force", "replace despite an empty, incomplete or old backup")
     .option("--bypass-collections", "write into existing collections and queues; then rebuild()")
     .option("--dry-run", "check and report what would change, and write nothing")
     .option("--encryption-key-file <path>", "the secret that the backup is encrypted with")
@@ -60,6 +61,7 @@ export function registerRestore(program: CliCommand): void {
     .option("--min-token <number>", "new fencing tokens exceed this one", parseToken)
     .option("--no-space-check", "only warn if the estimated size exceeds the free disk space")
     .option("--accept-in-doubt", "restore a --stale backup whose transactions may be partial")
+    .option("--accept-skew", "restore --at although the clocks disagree about that moment")
     .option("--accept-partial", "restore although writes or keys may be missing")
     .option("--resume", "continue an interrupted restore")
     .option("--follow", "keep a standby cluster up to date with a continuous backup")
@@ -69,9 +71,7 @@ export function registerRestore(program: CliCommand): void {
     if (flags.onlyMissing && flags.replace) {
       throw new UsageError("choose either --only-missing or --replace");
     }
-    if (flags.force && !flags.replace && (flags.at ?? "latest") === "latest") {
-      throw new UsageError("--force needs --replace, or a time as --at");
-    }
+    if (flags.force && !flags.replace) throw new UsageError("--force needs --replace");
     if ((flags.replace || flags.onlyMissing) && flags.prefix === "") {
       throw new UsageError("--prefix is empty: omit it if you mean all keys");
     }
@@ -106,7 +106,7 @@ async function runRestore(context: CommandContext, paths: string[], flags: Resto
   if (assumption !== undefined) await print.warn(assumption);
   const { restore } = await import("@titan/client/backup");
   const sources = toSources(paths, context);
-  const { ttl, minToken, spaceCheck, into, force, dryRun, acceptInDoubt } = flags;
+  const { ttl, minToken, spaceCheck, into, force, dryRun, acceptInDoubt, acceptSkew } = flags;
   const existing = flags.replace ? "replace" : flags.onlyMissing && "keep";
   const samples: Record<RestoreChange["action"], string[]> = {
     created: [],
@@ -120,6 +120,7 @@ async function runRestore(context: CommandContext, paths: string[], flags: Resto
     bypassCollections: flags.bypassCollections,
     acceptPartial: flags.acceptPartial,
     ...({ ttl, minToken, spaceCheck, into, force, dryRun, existing, acceptInDoubt } as const),
+    acceptSkew,
     onMoment: async (chosen: string) => {
       restoredAt = chosen;
       for (const keys of Object.values(samples)) keys.length = 0;

@@ -171,7 +171,7 @@ test("a rollback causes a gap in the backup even if terms and revisions repeat, 
   expect(intervals).toHaveLength(2 + pauses.length);
 });
 
-test("a restore needs force after a backup process's slow clock, and a fast clock expires no key", async () => {
+test("a restore needs acceptSkew after a backup process's slow clock, and a fast clock expires no key", async () => {
   await using cluster = await TestCluster.start({ nodes: 1, shards: 1, waitTimeoutMs: 120_000 });
   await using client = connect(cluster);
   const restored = async (aheadMs: number, into: string) => {
@@ -184,9 +184,10 @@ test("a restore needs force after a backup process's slow clock, and a fast cloc
     const warnings: string[] = [];
     const onWarning = (message: string) => warnings.push(message);
     const options = { at, keyspaces: ["default"], into, ttl: "remaining", onWarning } as const;
-    const force = aheadMs > 0;
-    if (force) await expect(restore(client, backup.storage, options)).rejects.toThrow("--force");
-    await restore(client, backup.storage, { ...options, force });
+    const acceptSkew = aheadMs > 0;
+    if (acceptSkew)
+      await expect(restore(client, backup.storage, options)).rejects.toThrow("--accept-skew");
+    await restore(client, backup.storage, { ...options, acceptSkew });
     return { value: await client.keyspace(into).get("k"), warnings };
   };
   expect(await restored(-3_600_000, "fast")).toEqual({ value: "1", warnings: [] });

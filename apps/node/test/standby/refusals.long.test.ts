@@ -57,3 +57,41 @@ test.concurrent.for(["base", "delta"])(
     expect(await contents(to)).toEqual(await contents(from));
   },
 );
+
+test.concurrent("a user of the primary never gains the grants of the standby's own role", async () => {
+  await using sites = await Sites.start();
+  const { from, to } = sites;
+  await to.access.grantRole("app", [{ permission: "read", keyspace: "*" }]);
+  await from.access.grantRole("app", [{ permission: "read", keyspace: "default", prefix: "app/" }]);
+  await from.access.createUser("shop", { roles: ["app"] });
+  await from.put("a", "1");
+  sites.follow();
+  await sites.saved();
+  const message = expect.stringMatching(/own role app has grants.*user shop/);
+  expect(await sites.restore().ended).toMatchObject({ message });
+  await to.access.deleteRole("app");
+  sites.restore();
+  await sites.shipped();
+  expect(await contents(to)).toEqual({ a: "1" });
+});
+
+test.concurrent("a standby that has loaded an incomplete base is promoted only with acceptPartial", async () => {
+  await using sites = await Sites.start({}, { nodes: 3 });
+  const { from, to, primary } = sites;
+  await from.admin.createKeyspace("carts", { quorum: { r: 3, w: 1 } });
+  await primary.settled();
+  await from.keyspace("carts").put("a", "1");
+  await primary.stop("n3");
+  sites.follow();
+  await sites.saved();
+  const restorer = sites.restore();
+  await sites.shipped();
+  await from.put("later", "1");
+  await sites.shipped();
+  await restorer.stop();
+  expect(sites.warnings).toContainEqual(expect.stringContaining('"carts"'));
+  const promoting = (options = {}) => promote(to, undefined, { force: true, ...options });
+  await expect(promoting()).rejects.toThrow(/keyspace "carts".*--accept-partial/);
+  await promoting({ acceptPartial: true });
+  await to.put("promoted", "1");
+});

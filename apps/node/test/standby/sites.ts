@@ -41,11 +41,14 @@ export class Sites implements AsyncDisposable {
     this.to = this.connect(standby);
   }
 
-  static async start(standby: TestClusterOptions = {}): Promise<Sites> {
+  static async start(
+    standby: TestClusterOptions = {},
+    primary: TestClusterOptions = {},
+  ): Promise<Sites> {
     const waitTimeoutMs = 120_000;
     const options = { nodes: 1, shards: 3, standby: true, waitTimeoutMs, ...standby };
     const clusters = await Promise.all([
-      TestCluster.start({ nodes: 1, shards: 2, waitTimeoutMs }),
+      TestCluster.start({ nodes: 1, shards: 2, waitTimeoutMs, ...primary }),
       TestCluster.start(options),
     ]);
     return new Sites(...clusters, options);

@@ -81,6 +81,8 @@ export interface RestoreOptions extends TransferOptions {
   readonly spaceCheck?: boolean | undefined;
   /** Restores a stale backup although transactions may be partial. @default false */
   readonly acceptInDoubt?: boolean | undefined;
+  /** Restores `at` or `agoMs` although the backup's clocks disagree about that moment. @default false */
+  readonly acceptSkew?: boolean | undefined;
   /**
    * Restores a backup or a moment although a restore into its cluster was unfinished at that time,
    * or although it is unordered or incomplete. Below feature level 12, it also accepts that the
@@ -111,8 +113,7 @@ export interface RestoreOptions extends TransferOptions {
   readonly existing?: "keep" | "replace" | undefined;
   /**
    * With `"replace"`, continues although the backup has no keys there, is incomplete, or is older
-   * than the moment that was asked for. With `at` or `agoMs`, continues although the backup's clocks
-   * disagree about that moment.
+   * than the moment that was asked for.
    * @default false
    */
   readonly force?: boolean | undefined;

@@ -89,7 +89,7 @@ async function prepare(job: Job) {
   const { calls, source, plan, target, options, cluster, resumed } = job;
   const { settings } = source;
   checkComplete(source, plan, options);
-  const weaker = protectionWarnings(settings, cluster.status, options.encryption);
+  const weaker = protectionWarnings(settings, cluster, options.encryption);
   // Keyspaces that an interrupted run has left open are best completed.
   if (resumed === undefined) await canClose(calls, options);
   const access = await planAccess(calls, settings, cluster.status, {

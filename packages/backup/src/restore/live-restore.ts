@@ -23,7 +23,12 @@ import {
   type LiveTarget,
 } from "./live-comparison.js";
 import { checkLimits, type PlannedWrites } from "./restore-limits.js";
-import { endWrites, inspectTarget, RestorePipeline } from "./restore-pipeline.js";
+import {
+  endWrites,
+  inspectTarget,
+  RestorePipeline,
+  type TargetCluster,
+} from "./restore-pipeline.js";
 import { exposureOf, missingGrants, protectionWarnings } from "./restore-protection.js";
 import {
   type Chosen,
@@ -95,7 +100,7 @@ export async function restoreLive(
     collections,
     copy,
   };
-  const warnings = [...accessWarnings(job, status), ...sourceWarnings(source, chosen)];
+  const warnings = [...accessWarnings(job, cluster), ...sourceWarnings(source, chosen)];
   if (findUnfinished(keyspaces) !== undefined) warnings.push(UNFINISHED);
   const [planned, growths] = [noCounts(), new Map<string, Growth>()];
   const { spaceCheck } = options;
@@ -236,9 +241,9 @@ async function targetsOf(
   return targets;
 }
 
-function accessWarnings({ source: { settings }, options }: Job, status: GetStatusResponse) {
-  const warnings = protectionWarnings(settings, status, options.encryption);
-  const exposure = exposureOf(settings, status);
+function accessWarnings({ source: { settings }, options }: Job, cluster: TargetCluster) {
+  const warnings = protectionWarnings(settings, cluster, options.encryption);
+  const exposure = exposureOf(settings, cluster.status);
   if (exposure === undefined) return warnings;
   const problem = `${exposure} and is not here`;
   if (options.access === false)

@@ -78,7 +78,7 @@ async function momentSource(
   const { cut, catalog, base, asOfMs } = await planner.plan(atMs ?? "latest");
   // A resumed restore of the latest moment has an `atMs`, but nobody has asked for that time.
   const isAsked = atMs !== undefined && (options.at ?? options.agoMs) !== undefined;
-  const skew = isAsked ? acceptSkew(asOfMs - atMs, options) : [];
+  const skew = isAsked ? checkSkew(asOfMs - atMs, options) : [];
   const restoredAt = isoOf(cut.timeMs);
   checkKeyspaces(catalog.keyspaces, options, restoredAt);
   const chosen = choose({ manifest: base.manifest, keyspaces: catalog.keyspaces }, options);
@@ -169,13 +169,13 @@ function lagWarnings({ throughMs }: FeedPlan, atMs: number, toleratedMs: number)
  * @param lateMs how long after the requested time the cut was taken, by a node's clock
  * @returns a warning in that case, which the caller must have accepted
  */
-function acceptSkew(lateMs: number, { force }: RestoreOptions): string[] {
+function checkSkew(lateMs: number, { acceptSkew }: RestoreOptions): string[] {
   if (lateMs <= MAX_SKEW_MS) return [];
   const seconds = Math.ceil(lateMs / 1000);
   const problem = `the follower's clock was behind: by a node's clock, this moment is ${seconds} s later than requested`;
-  if (force === true) return [problem];
+  if (acceptSkew === true) return [problem];
   throw mismatch(
-    `${problem}. Pass --force, and unless that node's clock was wrong, make --at ${seconds} s earlier`,
+    `${problem}. Pass --accept-skew, and unless that node's clock was wrong, make --at ${seconds} s earlier`,
   );
 }
 

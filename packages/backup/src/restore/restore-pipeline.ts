@@ -29,7 +29,7 @@ const MIN_SKEW_MS = 250;
 
 type Outcome = Pick<RestoreResult, "keys" | "expired"> & Partial<RestoreResult>;
 
-interface TargetCluster extends Partial<ClusterCapacity> {
+export interface TargetCluster extends Partial<ClusterCapacity> {
   readonly status: GetStatusResponse;
   readonly quotas: readonly KeyspaceQuota[];
   readonly maxSiblingBytes: number;

@@ -2,7 +2,7 @@
  * Restores the original cluster's access control, and refuses to expose keys that it protected.
  */
 
-import type { GetStatusResponse } from "@titan/proto";
+import type { GetStatusResponse, NodeCapacity } from "@titan/proto";
 import { type ClusterCalls, type ClusterSettings, protectionOf } from "../model/cluster-calls.js";
 import { mismatch } from "../model/errors.js";
 
@@ -206,13 +206,19 @@ const SAFEGUARDS = [
  */
 export function protectionWarnings(
   { protection }: ClusterSettings,
-  status: GetStatusResponse,
+  {
+    status,
+    nodes = [],
+  }: { status: GetStatusResponse; nodes?: readonly NodeCapacity[] | undefined },
   encryption: false | undefined,
 ): string[] {
   const here = protectionOf(status);
-  if (protection?.encrypted === true && here.encrypted !== true && encryption !== false) {
+  const isEncrypted = [status, ...nodes.flatMap((node) => node.status ?? [])].every(
+    (one) => one.encrypted === true,
+  );
+  if (protection?.encrypted === true && !isEncrypted && encryption !== false) {
     throw mismatch(
-      "the original cluster was encrypted at rest, and this one is not: start its nodes with --encryption-key-file, or accept that with --no-encryption (SDK: encryption: false)",
+      "the original cluster was encrypted at rest, and this one is not: start all its nodes with --encryption-key-file, or accept that with --no-encryption (SDK: encryption: false)",
     );
   }
   const lacking = SAFEGUARDS.filter(([field]) => here[field] !== true);

@@ -34,6 +34,7 @@ const OPTIONS = {
   minToken: true,
   spaceCheck: true,
   acceptInDoubt: true,
+  acceptSkew: true,
   acceptPartial: true,
   at: true,
   agoMs: true,
@@ -108,6 +109,7 @@ function checkRestoreOptions(options: RestoreOptions): void {
     "spaceCheck",
     "dryRun",
     "acceptInDoubt",
+    "acceptSkew",
     "acceptPartial",
     "force",
     "bypassCollections",
@@ -122,8 +124,8 @@ function checkRestoreOptions(options: RestoreOptions): void {
   }
   if (at !== undefined && agoMs !== undefined) throw new TypeError("pass at or agoMs, not both");
   if (into !== undefined && typeof into !== "string") throw new TypeError("into must be a string");
-  if (options.force && options.existing !== "replace" && (at ?? agoMs) === undefined) {
-    throw new TypeError('force needs existing: "replace", at or agoMs');
+  if (options.force && options.existing !== "replace") {
+    throw new TypeError('force needs existing: "replace"');
   }
   if (isLive(options) && options.access === true) {
     throw new TypeError("a restore with existing or into does not restore users: omit access");

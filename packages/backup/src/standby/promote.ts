@@ -203,6 +203,7 @@ async function promoteIn(term: StandbyTerm, job: Job): Promise<Promotion> {
     }
     checkWhole(progress, options);
     checkRestored(progress, options);
+    await checkQuorumCopy(calls, progress, options);
     if (progress?.partial === false && job.lastCut)
       await checkReached(calls, progress, job.lastCut);
     revisionFloor = await floorAfter(progress, job);
@@ -314,6 +315,20 @@ function checkWhole(progress: StandbyProgress | undefined, options: PromoteOptio
 function checkRestored(progress: StandbyProgress | undefined, options: PromoteOptions): void {
   if (!positionOf(progress)?.isRestoring || options.acceptPartial === true) return;
   throw mismatch(`${HALF_RESTORED}: promote it as it is with --accept-partial`);
+}
+
+async function checkQuorumCopy(
+  calls: ClusterCalls,
+  progress: StandbyProgress | undefined,
+  options: PromoteOptions,
+): Promise<void> {
+  const incomplete = positionOf(progress)?.copy?.incomplete;
+  if (incomplete === undefined || options.acceptPartial === true) return;
+  const name = (await quorumNames(calls)).find((one) => incomplete.includes(one));
+  if (name === undefined) return;
+  throw mismatch(
+    `the standby has loaded a base backup that may lack acknowledged writes of the quorum keyspace "${name}": create it again from a complete base, or promote it as it is with --accept-partial`,
+  );
 }
 
 function withAdvice(cause: unknown): never {

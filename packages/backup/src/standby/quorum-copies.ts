@@ -36,6 +36,8 @@ export interface QuorumCopy {
   readonly applied?: number;
   /** Whether the keyspaces are as recent as that cut. */
   readonly isCurrent?: boolean;
+  /** The keyspaces whose acknowledged writes the base may lack. */
+  readonly incomplete?: readonly string[];
 }
 
 interface Update {
@@ -47,13 +49,17 @@ interface Update {
   readonly applied: number;
 }
 
-type Base = Pick<FeedBase, "name" | "from"> & { readonly manifest: { readonly startedAt: string } };
+type Base = Pick<FeedBase, "name" | "from"> & {
+  readonly manifest: Pick<QuorumCopy, "startedAt" | "incomplete">;
+};
 
 /** Returns the progress that results from loading `base` and applying the deltas up to `cut`. */
 export function copyOf(base: Base, cut: FeedCut): QuorumCopy {
   const throughMs = quorumThroughMs({ cut, base, throughMs: cut.timeMs });
   const [startedAt, isCurrent] = [new Date(throughMs).toISOString(), throughMs === cut.timeMs];
-  return { name: base.name, from: base.from, applied: cut.sequence, startedAt, isCurrent };
+  const { incomplete } = base.manifest;
+  const copy = { name: base.name, from: base.from, applied: cut.sequence, startedAt, isCurrent };
+  return incomplete === undefined ? copy : { ...copy, incomplete };
 }
 
 /**
@@ -80,7 +86,7 @@ export async function* updateQuorumCopy(
   try {
     for await (const delta of feed.deltas(applied, cut.sequence)) {
       await write(term, limits, deltaChanges(delta, names), signal);
-      const next = copyOf({ name, from, manifest: { startedAt } }, delta.cut);
+      const next = copyOf({ name, from, manifest: { ...copy, startedAt } }, delta.cut);
       startedAt = next.startedAt;
       yield next;
       signal.throwIfAborted();

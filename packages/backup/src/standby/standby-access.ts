@@ -34,7 +34,9 @@ export async function checkProtection(
   const status = await calls.read("getStatus", {});
   const choice = { access, isWholeCluster: true, mayBeUnconfirmed: false };
   if (status.accessMode !== "on") await planAccess(calls, settings, status, choice);
-  return protectionWarnings(settings, status, encryption);
+  const withNodes = settings.protection?.encrypted === true;
+  const { nodes = [] } = withNodes ? await calls.read("getStandby", { withNodes }) : {};
+  return protectionWarnings(settings, { status, nodes }, encryption);
 }
 
 /**

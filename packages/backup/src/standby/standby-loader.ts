@@ -22,6 +22,7 @@ import type { StandbyProgress } from "@titan/proto";
 import type { Feed } from "../continuous/feed.js";
 import { unlessDamaged } from "../continuous/feed-store.js";
 import type { Delta, FeedCatalog, FeedCut, FeedPlan, FeedStep } from "../continuous/types.js";
+import { incompleteWarning } from "../format/records.js";
 import type { Chain } from "../format/verify.js";
 import { hasCode, isDamage } from "../model/errors.js";
 import type { BackupKeyspace } from "../model/manifest.js";
@@ -281,6 +282,8 @@ export class StandbyLoader {
     try {
       for (const damage of verified.damage)
         await warn(`an older base backup is used, because ${damage}`);
+      for (const name of verified.base.manifest.incomplete ?? [])
+        await warn(incompleteWarning(name));
       await this.#load(verified, chain);
       return "behind";
     } finally {

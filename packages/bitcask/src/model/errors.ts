@@ -46,7 +46,8 @@ export type BitcaskErrorCode =
   | "BITCASK_READ_FAILED"
   /**
    * The write queue holds `maxQueuedWrites` or `maxWaitingBytes`, a call has waited `maxWaitMs`, or
-   * `take` holds 100,000 keys. Nothing happened; await earlier writes, or delete the keys that are done.
+   * `take` holds 100,000 keys or cannot record a hold. Nothing happened; await earlier writes, or
+   * delete the keys that are done.
    */
   | "BITCASK_OVERLOADED"
   /** The store was opened for reading only. Nothing happened. */

@@ -10,8 +10,9 @@ const HELD = { prefix: "job", holdMs: 600_000 };
 async function openJobs() {
   class Disk extends NodeFileSystem {
     isFull = false;
+    code = "ENOSPC";
     override openSync(...args: Parameters<NodeFileSystem["openSync"]>) {
-      if (this.isFull) throw Object.assign(new Error("no space"), { code: "ENOSPC" });
+      if (this.isFull) throw Object.assign(new Error("no space"), { code: this.code });
       return super.openSync(...args);
     }
   }
@@ -44,6 +45,15 @@ test.each(["the owner", "a member"])(
     expect(await freeAfterKill()).toEqual(["job2", "job3"]);
   },
 );
+
+test("another failure to record a hold can be retried, so that it ends no worker", async () => {
+  const { disk, owner } = await openJobs();
+  Object.assign(disk, { isFull: true, code: "EBUSY" });
+  const refusal = { code: "BITCASK_OVERLOADED", outcome: "not-applied" };
+  await expect(owner.take(HELD)).rejects.toMatchObject(refusal);
+  disk.isFull = false;
+  expect(await owner.take(HELD)).toHaveLength(1);
+});
 
 test("a take without holdMs drains a full disk, also if its codec needs a hold", async () => {
   const { disk, owner, freeAfterKill } = await openJobs();

@@ -36,7 +36,9 @@ export async function* listDeadLetters(
   const letters = scanLetters(context, { ...call, limit, after });
   for await (const batch of inBatches(letters, ({ json }) => json.length)) {
     const ids = batch.map(({ id }) => id);
-    const letterKeys = await readLetterKeys(keys, ids, (wanted) => store.getMany(wanted, call));
+    const letterKeys = await readLetterKeys(keys, ids, (wanted) =>
+      store.getMany(wanted, { ...call, consistent: false }),
+    );
     for (const letter of batch) {
       const keyed = letterKeys.get(letter.id);
       yield { ...letter, ...(keyed && { key: keyed.key, isOutdated: keyed.isOutdated }) };

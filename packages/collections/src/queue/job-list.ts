@@ -68,8 +68,9 @@ async function readJobs(
 ): Promise<QueuedJob<unknown>[]> {
   const { store, keys } = context;
   // The labels come first: a job that still exists afterwards cannot have lost its label.
-  const labels = await readLabels(keys, jobKeys, (wanted) => store.getMany(wanted, call));
-  const values = await store.getMany(jobKeys, call);
+  const separately = { ...call, consistent: false };
+  const labels = await readLabels(keys, jobKeys, (wanted) => store.getMany(wanted, separately));
+  const values = await store.getMany(jobKeys, separately);
   return jobKeys.flatMap((jobKey, at) => {
     const value = values[at];
     return value === undefined ? [] : describe(context, jobKey, value, labels.get(jobKey), nowMs);

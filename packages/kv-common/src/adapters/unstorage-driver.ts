@@ -100,7 +100,10 @@ export function driverMethods(
     getItemRaw: async (key) => (await bytes.get(prefix + key)) ?? null,
     async getItems(items) {
       const keys = mapList(items, "items", ({ key }) => key);
-      const values = await text.getMany(keys.map((key) => prefix + key));
+      const values = await text.getMany(
+        keys.map((key) => prefix + key),
+        { consistent: false },
+      );
       return keys.map((key, at) => ({ key, value: values[at] ?? null }));
     },
     async setItem(key, value, settings) {

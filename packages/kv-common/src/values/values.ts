@@ -68,7 +68,7 @@ export function ownCopy(bytes: Uint8Array): Uint8Array {
   return Buffer.isBuffer(bytes) ? Buffer.from(copy.buffer) : copy;
 }
 
-/** Bytes as they are. A `Buffer` is a `Uint8Array`. Decoded values are plain `Uint8Array`s. */
+/** Bytes as they are. A `Buffer` is a `Uint8Array`. Decoding gives a plain copy. */
 export const bytesValues: ValueCodec<Uint8Array> = builtIn("bytes", {
   encode: (value: Uint8Array): Uint8Array => {
     if (!isBytes(value)) {
@@ -76,7 +76,7 @@ export const bytesValues: ValueCodec<Uint8Array> = builtIn("bytes", {
     }
     return value;
   },
-  decode: (bytes: Uint8Array): Uint8Array => ownCopy(bytes),
+  decode: (bytes: Uint8Array): Uint8Array => new Uint8Array(bytes),
 });
 
 const anyJson = builtIn("json", { encode: encodeJson, decode: decodeJson });

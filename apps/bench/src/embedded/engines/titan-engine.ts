@@ -1,14 +1,19 @@
 import type { Bitcask } from "@titan/bitcask";
 import { transferIn } from "../../bank.js";
-import { importFrom } from "../../checkout.js";
+import { importFrom, ROOT } from "../../checkout.js";
 import { countRows, type Engine, type EngineSettings } from "./engine.js";
 
 export async function importTitan(checkout: string) {
   const library = await importFrom(checkout, "packages/bitcask/dist/index.js");
-  return (settings: EngineSettings) => openTitan(library.Bitcask, settings);
+  return (settings: EngineSettings) => openTitan(library.Bitcask, settings, checkout === ROOT);
 }
 
-async function openTitan(library: typeof Bitcask, settings: EngineSettings): Promise<Engine> {
+/** @param isCurrent false for an earlier checkout, which pools its buffers without an option */
+async function openTitan(
+  library: typeof Bitcask,
+  settings: EngineSettings,
+  isCurrent: boolean,
+): Promise<Engine> {
   const store = await library.open(settings.directory, {
     sync: settings.isDurable ? "always" : "never",
     // A merge in the background would disturb the measurements.
@@ -16,6 +21,7 @@ async function openTitan(library: typeof Bitcask, settings: EngineSettings): Pro
     valueCacheBytes: settings.valueCacheBytes,
     ordered: true,
     indexImage: true,
+    ...(isCurrent && { pooledBuffers: true }),
     ...(settings.memoryBytes !== undefined && {
       index: "disk",
       indexMemoryBytes: settings.memoryBytes,

@@ -6,6 +6,7 @@
  * the request's cluster map epoch is still accepted.
  */
 
+import { isUtf8 } from "node:buffer";
 import { EMPTY } from "@titan/versions";
 import { toMapKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
@@ -18,7 +19,8 @@ import { mergeRecords, type QuorumRecord, sizeOfRecord } from "./record-codec.js
 import { keyspaceOfRecord, userKeyOf } from "./store-keys.js";
 import type { SyncedStore } from "./synced-store.js";
 
-const MAX_SHOWN_KEY_LENGTH = 64;
+/** An error travels in a header, so it cannot show a key of any size. */
+const MAX_SHOWN_KEY_BYTES = 1024;
 
 export function keyspaceDropped(): KvError {
   return new KvError({ code: "KEYSPACE_UNKNOWN", message: "the keyspace has been dropped" });
@@ -86,11 +88,10 @@ export class LocalReplica {
     if (!this.#damaged.has(storeKey)) return EMPTY;
     const awaitsRepair = this.#awaitsRepair(storeKey);
     if (isForWrite && !awaitsRepair) return EMPTY;
-    const key = Buffer.from(userKeyOf(storeKey)).toString().slice(0, MAX_SHOWN_KEY_LENGTH);
     const state = awaitsRepair
       ? "awaits repair"
       : "was not repaired: if no other replica has the key, write or delete it";
-    const message = `a replica of the key ${JSON.stringify(key)} is damaged and ${state}`;
+    const message = `a replica of the key ${nameOf(userKeyOf(storeKey))} is damaged and ${state}`;
     throw new KvError({ code: "CORRUPT", message });
   }
 
@@ -156,4 +157,11 @@ export class LocalReplica {
     const canRepair = () => others.every((node) => calls.isReachable(node));
     return others.length > 0 && this.#damaged.awaitsRepair(storeKey, canRepair);
   }
+}
+
+/** Names a key exactly, so that the operator can write or delete it. */
+function nameOf(key: Uint8Array): string {
+  const shown = Buffer.from(key.subarray(0, MAX_SHOWN_KEY_BYTES));
+  const name = isUtf8(shown) ? JSON.stringify(shown.toString()) : `0x${shown.toString("hex")}`;
+  return shown.length === key.length ? name : `of ${key.length} bytes that begins with ${name}`;
 }

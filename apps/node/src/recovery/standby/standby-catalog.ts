@@ -1,5 +1,6 @@
 /** Turns the primary's keyspaces, quotas and access rules into those that a standby can have. */
 
+import { isDeepStrictEqual } from "node:util";
 import type { StandbyCatalog } from "@titan/proto";
 import { decodeRules, keptDefinitions } from "../../calls/access/access-service.js";
 import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
@@ -62,6 +63,7 @@ function toAccess(
   const { users, roles } = rules.length === 0 ? NO_ACCESS_STATE : decodeRules(rules);
   const before = map.access ?? NO_ACCESS_STATE;
   const { access } = followAccess(before, standby, { users, roles });
+  checkOwnRoles({ users, roles }, before, access);
   const own = keptDefinitions({ users, roles }, access);
   if (own.length > 0) warnings.push(`the standby keeps its own definition of ${own.join(", ")}`);
   const keptUser = adminIn(access) === undefined ? adminIn(before) : undefined;
@@ -71,4 +73,24 @@ function toAccess(
       "restart the restorer with other credentials",
   );
   return { users, roles, keptUser };
+}
+
+/**
+ * The standby's own roles win over the primary's of the same name.
+ * @throws KvError if that would newly give a user of the primary a grant that the primary does not
+ */
+function checkOwnRoles(primary: AccessState, before: AccessState, after: AccessState): void {
+  const holders = ({ users }: AccessState, role: string): string[] =>
+    users.flatMap(({ name, roles }) => (roles.includes(role) ? name : []));
+  for (const { name, grants } of primary.roles) {
+    const here = after.roles.find((one) => one.name === name)?.grants ?? [];
+    if (here.every((grant) => grants.some((one) => isDeepStrictEqual(one, grant)))) continue;
+    const earlier = new Set(holders(before, name));
+    const user = holders(after, name).find((holder) => !earlier.has(holder));
+    if (user === undefined) continue;
+    throw invalidField(
+      "catalog.access_rules",
+      `the standby's own role ${name} has grants that the primary's role of that name lacks, and the primary's user ${user} would gain them: revoke them, or delete the standby's role`,
+    );
+  }
 }
