@@ -153,7 +153,7 @@ test.each(CALLS.slice(0, 3))(
 const options = { timeoutMs: 1_000 };
 test.each(
   Object.entries<(db: Db) => Promise<unknown>>({
-    getMany: (db) => db.getMany(["a", "b"], options),
+    getMany: (db) => db.getMany(["a", "b"], { ...options, consistent: false }),
     putMany: (db) => db.putMany(new Map(Object.entries({ a: "1", b: "2" })), options),
     update: (db) => db.update("a", () => "1", options),
     "a second read": (db) => db.transaction((tx) => tx.get("a").then(() => tx.get("b")), options),
