@@ -78,8 +78,6 @@ export interface CliPorts {
   readonly env: Environment;
   readonly clock: Clock;
   readonly random: Random;
-  /** The user's home directory, for the shell's history. Empty if there is none. */
-  readonly homeDirectory: string;
   readonly version: string;
   readonly openFile: (path: string) => Readable;
   /** The size of a file, or of standard input for `"-"`; `undefined` for a pipe or a device. */

@@ -1,6 +1,5 @@
 /** The bundled program: connects the command to the real process. */
 import { createReadStream, readFileSync } from "node:fs";
-import { homedir } from "node:os";
 import { isatty } from "node:tty";
 import { runCli } from "./cli.js";
 import { UsageError } from "./errors.js";
@@ -53,15 +52,6 @@ async function openClient(
   }
 }
 
-/** In a container, the user may have neither `HOME` nor an entry in the user database. */
-function homeDirectory(): string {
-  try {
-    return homedir();
-  } catch {
-    return "";
-  }
-}
-
 const ports: CliPorts = {
   stdin: process.stdin,
   stdout: process.stdout,
@@ -70,7 +60,6 @@ const ports: CliPorts = {
   clock: systemClock,
   // Only `bench` draws numbers, and none of them is a secret.
   random: { nextInt: (bound) => Math.floor(Math.random() * bound) },
-  homeDirectory: homeDirectory(),
   version: manifest.version,
   openFile: (path) => createReadStream(path),
   sizeOf,

@@ -60,10 +60,7 @@ export class Sink extends Writable {
 }
 
 /** The ports that each test supplies itself. */
-type Played = Pick<
-  CliPorts,
-  "stdin" | "stdout" | "stderr" | "env" | "homeDirectory" | "version" | "openClient"
->;
+type Played = Pick<CliPorts, "stdin" | "stdout" | "stderr" | "env" | "version" | "openClient">;
 
 /** The remaining ports: real files, and a clock that does not advance by itself. */
 function world(): Omit<CliPorts, keyof Played> {
@@ -101,7 +98,6 @@ export async function titan(words: readonly string[], stage: Stage = {}): Promis
     stdout,
     stderr,
     env: stage.env ?? {},
-    homeDirectory: "/nonexistent",
     version: "9.9.9",
     ...world(),
     openClient: async (settings) => {
@@ -138,7 +134,6 @@ export async function openTerminal(stage: Omit<Stage, "stdin"> = {}): Promise<Te
     stdout: screen,
     stderr: screen,
     env: { TITAN_HISTORY: "", NO_COLOR: "1", ...stage.env },
-    homeDirectory: "/nonexistent",
     version: "9.9.9",
     ...world(),
     openClient: async () => client,

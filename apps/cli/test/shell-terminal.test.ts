@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
@@ -118,14 +118,23 @@ describe("the shell at a terminal", () => {
 
 // Windows has no file modes.
 describe.skipIf(process.platform === "win32")("history", () => {
-  test("is saved for the next session, in a file that only its owner can read", async () => {
-    const env = { TITAN_HISTORY: undefined, XDG_STATE_HOME: join(scratch, "state") };
+  test("is not saved by default", async () => {
+    const env = { TITAN_HISTORY: undefined, XDG_STATE_HOME: join(scratch, "unused") };
+    const terminal = await openTerminal({ env });
+    await terminal.enter("PUT secret s");
+    terminal.type(CTRL_D);
+    await terminal.ended;
+    expect(existsSync(env.XDG_STATE_HOME)).toBe(false);
+  });
+
+  test("is saved for the next session in TITAN_HISTORY, which only its owner can read", async () => {
+    const path = join(scratch, "state", "titan", "history");
+    const env = { TITAN_HISTORY: path };
     const first = await openTerminal({ env });
     await first.enter("PUT k v");
     await first.enter(" PUT secret s");
     first.type(CTRL_D);
     await first.ended;
-    const path = join(scratch, "state", "titan", "history");
     expect(readFileSync(path, "utf8")).toBe("PUT k v\n");
     expect(statSync(path).mode & 0o777).toBe(0o600);
     const second = await openTerminal({ env });

@@ -1,29 +1,15 @@
 /**
- * Lines of the shell, kept from one run to the next: at most {@link HISTORY_LINES}, in a file that only its
- * owner can read. A line that begins with a blank is not kept, nor is one longer than
- * {@link MAX_LINE_LENGTH}. Where the file cannot be used there is history for this run only.
+ * The last {@link HISTORY_LINES} lines of the shell. They hold keys and values, so they outlast a run
+ * only in a file that the user names, which only its owner can read. A line that begins with a blank
+ * is not kept, nor is one longer than {@link MAX_LINE_LENGTH}. A file that cannot be used is ignored.
  */
 
 import { appendFile, chmod, mkdir, readFile, rename, writeFile } from "node:fs/promises";
-import { dirname, isAbsolute, join } from "node:path";
+import { dirname } from "node:path";
 import { posixCode } from "@titan/platform";
-import type { Environment } from "../ports.js";
 
 export const HISTORY_LINES = 1_000;
 const MAX_LINE_LENGTH = 4_096;
-
-/**
- * Returns the path of the history file. It is `$TITAN_HISTORY` if that is set, and an empty value
- * means no file. Otherwise it is `titan/history` in `$XDG_STATE_HOME` or `~/.local/state`. A
- * relative `$XDG_STATE_HOME` is ignored, as the XDG Base Directory Specification 0.8 requires.
- */
-export function historyPath(env: Environment, homeDirectory: string): string | undefined {
-  const named = env["TITAN_HISTORY"];
-  if (named !== undefined) return named === "" ? undefined : named;
-  const state = env["XDG_STATE_HOME"] ?? "";
-  const directory = isAbsolute(state) ? state : join(homeDirectory, ".local", "state");
-  return isAbsolute(directory) ? join(directory, "titan", "history") : undefined;
-}
 
 export class ShellHistory {
   readonly #path: string | undefined;

@@ -3,7 +3,7 @@
 import { createInterface, type Interface } from "node:readline";
 import { Interrupted } from "../errors.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
-import { HISTORY_LINES, historyPath, ShellHistory } from "./history.js";
+import { HISTORY_LINES, ShellHistory } from "./history.js";
 import type { Shell } from "./shell.js";
 import { type Completion, completeLine } from "./tab-completion.js";
 
@@ -16,7 +16,7 @@ type CompletionDone = (error: null, result: Completion) => void;
 /** Runs `shell` until QUIT, Ctrl-D, or Ctrl-C twice. */
 export async function runTerminal(shell: Shell): Promise<ExitCode> {
   const { ports, settings } = shell;
-  const history = await ShellHistory.open(historyPath(ports.env, ports.homeDirectory));
+  const history = await ShellHistory.open(ports.env["TITAN_HISTORY"] || undefined);
   await shell.say(
     `Titan at ${settings.endpoints.join(", ")}. HELP lists the commands, Ctrl-D exits.\n`,
   );
