@@ -255,11 +255,11 @@ describe.each([
     await expect(changed(lists, { from: [a, b] }, narrow)).rejects.toThrow("from[1].x: ");
   });
 
-  test("drops only empty items if the function returns its argument", async () => {
+  test("keeps filtered items if the function returns its argument", async () => {
     const tidied = async (field: unknown, a: unknown) =>
       (await updated(recordOf(field), { id: 1, n: 1, a }, (old) => old)).a;
     const tags = z.array(z.string()).transform((all) => [...new Set(all)].filter(Boolean));
-    expect(await tidied(tags, ["a", ""])).toEqual(["a"]);
+    expect(await tidied(tags, ["a", ""])).toEqual(["a", ""]);
     expect(await tidied(tags, ["a", "a"])).toEqual(["a", "a"]);
     expect(await tidied(known, ["a", "new", "new"])).toEqual(["a", "new", "new"]);
     expect(await tidied(pair, [1, 2, null])).toEqual([1, 2, null]);

@@ -105,7 +105,7 @@ export function mergeUpdate(update: Update): unknown {
   const isWanted = (group: Group): boolean => {
     const [{ kind, path, lostItem, hasMoved }] = group;
     if (lostItem !== undefined) return false;
-    if (kind === "omitted") return !tidies || group.some(holdsData) || prober.ignores(group);
+    if (kind === "omitted") return true;
     if (kind === "stripped") return !dropsOldNames || prober.ignores(group);
     const isIndexed = indexed?.some((field) => isWithin(`.${field}`, path)) === true;
     // An added field is a default, which is stored. The exception is an unindexed field that is
@@ -174,10 +174,6 @@ function nameOf({ kind, path, lostItem, hasMoved }: Effect): string {
     !hasMoved,
     path.map((step) => typeof step === "string" && step),
   ]);
-}
-
-function holdsData({ value }: Effect): boolean {
-  return value !== "" && value !== null;
 }
 
 function parentOf(effect: Effect): Effect {
