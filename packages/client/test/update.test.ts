@@ -21,17 +21,40 @@ function start() {
 const addOne = (old = "0") => String(Number(old) + 1);
 const never = () => new Promise<string>(() => {});
 
-test("1,000 concurrent updates take one read and one write, and each sees the previous one's result", async () => {
+test("1,000 concurrent updates take four reads and one write each, and each sees the previous one's result", async () => {
   const { client, methods } = start();
   const values = await Promise.all(Array.from({ length: 1_000 }, () => client.update("n", addOne)));
   expect(values).toEqual(values.map((_, at) => String(at + 1)));
-  expect(methods).toEqual(["get", "compareAndSet"]);
+  const count = (name: string) => methods.filter((method) => method === name).length;
+  expect([count("get"), count("compareAndSet")]).toEqual([4, 1_000]);
 });
 
 test("no update is lost when several clients update the same key", async () => {
   const { server, client } = start();
   await Promise.all(Array.from({ length: 20 }, () => server.client().update("n", addOne)));
   expect(await client.get("n")).toBe("20");
+});
+
+test("no update is lost or applied twice when several clients send chains", async () => {
+  const { server, client } = start();
+  const clients = Array.from({ length: 5 }, () => server.client());
+  const values = await Promise.all(
+    clients.flatMap((one) => Array.from({ length: 50 }, () => one.update("n", addOne))),
+  );
+  expect([new Set(values).size, await client.get("n")]).toEqual([250, "250"]);
+});
+
+test("an update that writes nothing is not answered with a value that was never stored", async () => {
+  const { server, client } = start();
+  let hasInterfered = false;
+  const interfere = async (old?: string) => {
+    if (!hasInterfered) await server.client().put("n", "100");
+    hasInterfered = true;
+    return addOne(old);
+  };
+  const changes = [interfere, () => undefined, addOne];
+  const values = await Promise.all(changes.map((change) => client.update("n", change)));
+  expect(values).toEqual(["101", "101", "102"]);
 });
 
 test("a slow update does not block others, and reruns only if they changed the value", async () => {

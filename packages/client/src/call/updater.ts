@@ -2,18 +2,18 @@
  * Implements `update`: it reads the key, calls the user's function, writes the result with
  * compare-and-set, and retries after a conflict.
  *
- * A client's concurrent updates of one key are queued and combined. A *round* applies all waiting
- * functions in order and writes only the final value, so n updates cost one write instead of n²
- * attempts. No update resolves before that write, since its function may have seen a value that is
- * never stored. Retries need no backoff: a conflict means that another client succeeded, and the
- * response includes the new value.
+ * A client's concurrent updates of one key are queued. A *round* applies the waiting functions in order
+ * after one read, so n updates do not cost n² attempts. Their results are written as a *chain* (see
+ * `update-chain.ts`), so that a watch sees each. A quorum keyspace has no watches, and gets only the final
+ * value. No update resolves before the writes, since its function may have seen a value that is never
+ * stored. Retries need no backoff: a conflict means that another client succeeded.
  *
  * The write validates the read, so the read may be *unconfirmed*: the leader serves it without checking
  * that it still leads. If the round then writes nothing, it reads the key again before it resolves any
  * update.
  *
  * A queue outlives the call that created it. Each function therefore runs in the async context of its
- * own call, and each request in the context of one of the updates that it serves.
+ * own call, and each request in the context of an update that it serves.
  */
 
 import {
@@ -24,7 +24,7 @@ import {
   withTimeLeft,
 } from "@titan/kv-common";
 import { ChurnMap, captureContext, type InContext } from "@titan/platform";
-import type { CompareAndSetRequest, CompareAndSetResponse, KeyValue } from "@titan/proto";
+import type { CompareAndSetResponse, KeyValue } from "@titan/proto";
 import { type CallScope, latestDeadlineScope } from "../model/call-scope.js";
 import {
   abortedError,
@@ -37,6 +37,7 @@ import {
 import type { CallOptions } from "../model/requests.js";
 import { mayDependOnReads } from "../model/transaction-refusals.js";
 import type { Caller } from "./caller.js";
+import { ChainLimit, type Link, toRequest } from "./update-chain.js";
 
 /** A round waits this long for asynchronous functions; a slower one joins a later round. */
 const ROUND_WAIT_MS = 100;
@@ -53,7 +54,7 @@ type Written = Pick<CompareAndSetResponse, "applied" | "revision" | "skippedDefa
 
 /** Replaces get and compare-and-set, in a keyspace that has no revisions. */
 export interface UpdateTarget {
-  /** Updates share a write only if their targets have the same name. */
+  /** Updates share a round only if their targets have the same name. */
   readonly name: string;
   read(bounds: CallOptions): Promise<Stored>;
   /**
@@ -97,13 +98,22 @@ interface Update extends UpdateRequest {
   reject(error: unknown): void;
 }
 
-/** The updates that share one write, and the value that results from them. */
+interface Member {
+  readonly update: Update;
+  readonly answer: () => void;
+  /** The index of the update's own link, or else of the one whose success confirms what it saw. */
+  readonly link: number;
+  readonly isWriter: boolean;
+}
+
+/** The updates that share one read, and the value that results from them. */
 interface Round {
-  readonly members: { readonly update: Update; readonly answer: () => void }[];
+  readonly members: Member[];
+  /** Each change of the value, in order. */
+  readonly links: Link[];
   value: Value;
   /** If this is undefined, the key keeps its expiry. */
   ttlMs: number | undefined;
-  skipDefaultTtl?: true | undefined;
   /** The first update that changed the value. Without one, nothing is written. */
   writer: Update | undefined;
 }
@@ -173,6 +183,7 @@ class KeyQueue {
    * The wait for slow functions. It halves after a round in which none returned, since they may hang.
    */
   #roundWaitMs = ROUND_WAIT_MS;
+  readonly #chainLimit = new ChainLimit();
   readonly #closing = new AbortController();
 
   constructor(
@@ -236,6 +247,10 @@ class KeyQueue {
         // An update that has ended meanwhile was rejected as "not-applied", so its change must not
         // be written.
         if (!open.every(isLive)) return undefined;
+        if (round.links.length > 1 && this.#place.target === undefined) {
+          await this.#writeChain(round, stored);
+          return round;
+        }
         const result = await this.#conclude(round, stored);
         if (result?.applied !== false) {
           const isTtlFinal = Boolean(round.ttlMs || result?.skippedDefaultTtl);
@@ -259,13 +274,17 @@ class KeyQueue {
   }
 
   async #propose(updates: readonly Update[], value: Value): Promise<Round> {
-    const round: Round = { members: [], value, ttlMs: undefined, writer: undefined };
+    const round: Round = { members: [], links: [], value, ttlMs: undefined, writer: undefined };
     let cancel: (() => void) | undefined;
     const late = new Promise<undefined>((resolve) => {
       cancel = this.#caller.context.clock.schedule(this.#roundWaitMs, () => resolve(undefined));
     });
     for (const [at, update] of updates.entries()) {
       if (!isLive(update)) continue;
+      if (this.#place.target === undefined && this.#chainLimit.isReached(round.links)) {
+        this.#putBack(updates.slice(at));
+        break;
+      }
       const proposing = propose(update, round.value);
       const proposal = await Promise.race([proposing, late]);
       if (proposal === undefined) {
@@ -312,30 +331,60 @@ class KeyQueue {
     return answer.found ? answer : undefined;
   }
 
-  async #write({ members, value, ttlMs, skipDefaultTtl }: Round, stored: Stored): Promise<Written> {
-    const { key, keyspace, target } = this.#place;
+  async #write({ members, links, value, ttlMs }: Round, stored: Stored): Promise<Written> {
+    const { target } = this.#place;
     const updates = members.map(({ update }) => update);
     for (const update of updates) update.phase = "writing";
     if (target !== undefined) {
       const applied = await target.write(value, ttlMs, this.#boundsFor(updates));
       return { applied, revision: 0, current: applied ? undefined : await this.#read(updates) };
     }
-    const keepTtl = ttlMs === undefined && stored !== undefined;
-    // A node that ignores `keepTtl` goes by the time that was left.
-    const leftMs = stored?.ttlMs === undefined ? 0 : Math.max(1, stored.ttlMs);
-    const request: CompareAndSetRequest = {
-      key,
-      keyspace,
-      expected: stored
-        ? { $case: "revision", value: stored.revision }
-        : { $case: "absent", value: true },
-      update: value ? { $case: "newValue", value } : { $case: "remove", value: true },
-      ttlMs: ttlMs ?? leftMs,
-      keepTtl,
-      skipDefaultTtl,
-      writeId: undefined,
-    };
+    const request = toRequest(this.#place, links, 0, stored);
     return (await this.#caller.call("compareAndSet", request, this.#boundsFor(updates))).answer;
+  }
+
+  /** Sends all links at once. Answers each member whose link is applied, and puts the others back. */
+  async #writeChain({ members, links }: Round, stored: Stored): Promise<void> {
+    this.#isUnconfirmed = false;
+    this.#forecast.expectsWrite = true;
+    const answered = new Set<Update>();
+    const send = async ({ update, answer, link }: Member): Promise<boolean> => {
+      update.phase = "writing";
+      const request = toRequest(this.#place, links, link, stored);
+      try {
+        const written = (
+          await this.#caller.call("compareAndSet", request, this.#boundsFor([update]))
+        ).answer;
+        if (written.applied) {
+          update.onWritten?.(
+            written.revision,
+            Boolean(links[link]?.ttlMs || written.skippedDefaultTtl),
+          );
+          answered.add(update);
+          answer();
+        }
+        return written.applied;
+      } catch (error) {
+        // The refused value may stem from one that was never stored, so it gets a round of its own.
+        if (mayDependOnReads(error)) update.goesAlone = true;
+        else {
+          answered.add(update);
+          update.reject(error);
+        }
+        return false;
+      } finally {
+        update.phase = "waiting";
+      }
+    };
+    const writers = members.filter(({ isWriter }) => isWriter);
+    const applied = await Promise.all(writers.map((one) => one.update.inContext(() => send(one))));
+    this.#chainLimit.adapt(applied);
+    const again: Update[] = [];
+    for (const { update, answer, link, isWriter } of members) {
+      if (!isWriter && applied[link] === true) answer();
+      else if (!answered.has(update)) again.push(update);
+    }
+    this.#putBack(again);
   }
 
   /** A call lasts until the latest deadline of its updates. */
@@ -367,25 +416,26 @@ async function propose(update: Update, old: Value): Promise<Proposal> {
 }
 
 function join(round: Round, update: Update, proposal: Proposal): void {
-  if ("error" in proposal) {
-    round.members.push({ update, answer: () => update.reject(proposal.error) });
-    return;
+  const { members, links, value: old } = round;
+  const next = "error" in proposal ? undefined : proposal.next;
+  if (next !== undefined) {
+    round.value = next === REMOVE ? undefined : (next as Uint8Array);
+    const ttlMs =
+      next === REMOVE ? 0 : update.ttlMs || (old === undefined ? update.initialTtlMs : undefined);
+    const skipDefaultTtl = old === undefined ? update.skipDefaultTtl : undefined;
+    links.push({ old, value: round.value, ttlMs, skipDefaultTtl });
+    round.ttlMs = ttlMs ?? round.ttlMs;
+    round.writer ??= update;
   }
-  const { next } = proposal;
-  if (next === REMOVE) {
-    round.value = undefined;
-    round.ttlMs = 0;
-  } else if (next !== undefined) {
-    if (round.value === undefined) {
-      round.ttlMs = update.initialTtlMs ?? round.ttlMs;
-      round.skipDefaultTtl = update.skipDefaultTtl;
-    }
-    round.value = next as Uint8Array;
-    if (update.ttlMs > 0) round.ttlMs = update.ttlMs;
-  }
-  if (next !== undefined) round.writer ??= update;
   const { value } = round;
-  round.members.push({ update, answer: () => update.resolve(value) });
+  const answer = () =>
+    "error" in proposal ? update.reject(proposal.error) : update.resolve(value);
+  members.push({
+    update,
+    answer,
+    link: Math.max(0, links.length - 1),
+    isWriter: next !== undefined,
+  });
 }
 
 function isSame(a: Value, b: Value): boolean {
