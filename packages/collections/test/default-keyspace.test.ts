@@ -47,7 +47,7 @@ test("a write follows an earlier clear, and can take a unique value that it free
   expect((await named.list()).items).toEqual(rows);
 });
 
-test("the updates of a plain key apply in call order", async () => {
+test("the updates of a plain key share one queue, and so apply in call order if none conflicts", async () => {
   const { views } = await start();
   await Promise.all(
     range(10).map((call) => views[call % 2]!.update("calls", (text = "") => `${text}${call}`)),

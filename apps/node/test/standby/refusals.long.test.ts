@@ -70,6 +70,7 @@ test.concurrent("a user of the primary never gains the grants of the standby's o
   const message = expect.stringMatching(/own role app has grants.*user shop/);
   expect(await sites.restore().ended).toMatchObject({ message });
   await to.access.deleteRole("app");
+  await to.access.grantRole("app", [{ permission: "read", keyspace: "default", prefix: "app/x" }]);
   sites.restore();
   await sites.shipped();
   expect(await contents(to)).toEqual({ a: "1" });
@@ -89,9 +90,9 @@ test.concurrent("a standby that has loaded an incomplete base is promoted only w
   await from.put("later", "1");
   await sites.shipped();
   await restorer.stop();
-  expect(sites.warnings).toContainEqual(expect.stringContaining('"carts"'));
+  expect(sites.warnings).toContainEqual(expect.stringContaining("may lack acknowledged writes"));
   const promoting = (options = {}) => promote(to, undefined, { force: true, ...options });
-  await expect(promoting()).rejects.toThrow(/keyspace "carts".*--accept-partial/);
+  await expect(promoting()).rejects.toThrow(/may lack acknowledged writes.*--accept-partial/);
   await promoting({ acceptPartial: true });
   await to.put("promoted", "1");
 });

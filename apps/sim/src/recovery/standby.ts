@@ -159,7 +159,13 @@ export class Standby {
         cluster.count("recovery: promotions refused in a delta");
       });
     const isWithoutBackup = mayLoseBackup && (await withoutBackup()) !== undefined;
-    if (!isWithoutBackup) await promote(sdk, store.storage, options);
+    const withBackup = (): Promise<unknown> =>
+      promote(sdk, store.storage, options).catch((error: unknown) => {
+        // A base may have been taken while a replica of a quorum keyspace was down.
+        if (!isBackupError(error) || !error.message.includes("may lack acknowledged")) throw error;
+        return promote(sdk, store.storage, { ...options, acceptPartial: true });
+      });
+    if (!isWithoutBackup) await withBackup();
     const contents = await operator.retryUntilOk("read all", () => collect(sdk.entries()));
     const source = "the promoted standby";
     this.#check(source, contents, [...this.#seen]);

@@ -25,6 +25,7 @@ import { checkMinToken, latestNodeTime, revisionFloorOf } from "../restore/resto
 import { isSuperseded } from "../restore/stepped-writer.js";
 import { STANDBY_OPTIONS, type StandbyOptions, toIso } from "./follow-restore.js";
 import { checkNodesStopped, checkStopped } from "./primary-liveness.js";
+import { INCOMPLETE_COPY } from "./quorum-copies.js";
 import { positionOf, StandbyLoader, toRecorded } from "./standby-loader.js";
 import { checkPrimary, readStandby, StandbyTerm, selectionWarning } from "./standby-term.js";
 
@@ -322,12 +323,10 @@ async function checkQuorumCopy(
   progress: StandbyProgress | undefined,
   options: PromoteOptions,
 ): Promise<void> {
-  const incomplete = positionOf(progress)?.copy?.incomplete;
-  if (incomplete === undefined || options.acceptPartial === true) return;
-  const name = (await quorumNames(calls)).find((one) => incomplete.includes(one));
-  if (name === undefined) return;
+  if (!positionOf(progress)?.copy?.isIncomplete || options.acceptPartial === true) return;
+  if ((await quorumNames(calls)).length === 0) return;
   throw mismatch(
-    `the standby has loaded a base backup that may lack acknowledged writes of the quorum keyspace "${name}": create it again from a complete base, or promote it as it is with --accept-partial`,
+    `${INCOMPLETE_COPY}: create it again from a complete base, or promote it as it is with --accept-partial`,
   );
 }
 

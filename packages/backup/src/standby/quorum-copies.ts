@@ -13,7 +13,7 @@ import type { FeedBase, FeedCut } from "../continuous/types.js";
 import { startOfBase } from "../format/feed-names.js";
 import { needsQuorumBase, quorumThroughMs } from "../format/quorum-state.js";
 import { isDamage } from "../model/errors.js";
-import type { BackupKeyspace } from "../model/manifest.js";
+import type { BackupKeyspace, BackupManifest } from "../model/manifest.js";
 import { deltaChanges } from "../restore/restore-changes.js";
 import { partsOf } from "../restore/restore-moment.js";
 import type { SourcePage } from "../restore/restore-source.js";
@@ -36,8 +36,8 @@ export interface QuorumCopy {
   readonly applied?: number;
   /** Whether the keyspaces are as recent as that cut. */
   readonly isCurrent?: boolean;
-  /** The keyspaces whose acknowledged writes the base may lack. */
-  readonly incomplete?: readonly string[];
+  /** Set if the base may lack acknowledged writes. */
+  readonly isIncomplete?: true;
 }
 
 interface Update {
@@ -50,16 +50,15 @@ interface Update {
 }
 
 type Base = Pick<FeedBase, "name" | "from"> & {
-  readonly manifest: Pick<QuorumCopy, "startedAt" | "incomplete">;
+  readonly manifest: Pick<BackupManifest, "startedAt" | "incomplete">;
 };
 
 /** Returns the progress that results from loading `base` and applying the deltas up to `cut`. */
 export function copyOf(base: Base, cut: FeedCut): QuorumCopy {
   const throughMs = quorumThroughMs({ cut, base, throughMs: cut.timeMs });
   const [startedAt, isCurrent] = [new Date(throughMs).toISOString(), throughMs === cut.timeMs];
-  const { incomplete } = base.manifest;
   const copy = { name: base.name, from: base.from, applied: cut.sequence, startedAt, isCurrent };
-  return incomplete === undefined ? copy : { ...copy, incomplete };
+  return base.manifest.incomplete?.length ? { ...copy, isIncomplete: true } : copy;
 }
 
 /**
@@ -86,9 +85,9 @@ export async function* updateQuorumCopy(
   try {
     for await (const delta of feed.deltas(applied, cut.sequence)) {
       await write(term, limits, deltaChanges(delta, names), signal);
-      const next = copyOf({ name, from, manifest: { ...copy, startedAt } }, delta.cut);
+      const next = copyOf({ name, from, manifest: { startedAt } }, delta.cut);
       startedAt = next.startedAt;
-      yield next;
+      yield copy.isIncomplete ? { ...next, isIncomplete: true } : next;
       signal.throwIfAborted();
     }
   } catch (error) {
@@ -155,3 +154,6 @@ async function write(
     await writer.step([page]);
   }
 }
+
+export const INCOMPLETE_COPY =
+  "the standby has loaded a base backup that may lack acknowledged writes of quorum keyspaces, because a node was unreachable or hints were undelivered";

@@ -22,7 +22,6 @@ import type { StandbyProgress } from "@titan/proto";
 import type { Feed } from "../continuous/feed.js";
 import { unlessDamaged } from "../continuous/feed-store.js";
 import type { Delta, FeedCatalog, FeedCut, FeedPlan, FeedStep } from "../continuous/types.js";
-import { incompleteWarning } from "../format/records.js";
 import type { Chain } from "../format/verify.js";
 import { hasCode, isDamage } from "../model/errors.js";
 import type { BackupKeyspace } from "../model/manifest.js";
@@ -30,7 +29,7 @@ import type { BackupStorage } from "../model/storage.js";
 import { deltaChanges } from "../restore/restore-changes.js";
 import { partsOf } from "../restore/restore-moment.js";
 import { isUrl } from "../storage/open-storage.js";
-import { copyOf, type QuorumCopy, updateQuorumCopy } from "./quorum-copies.js";
+import { copyOf, INCOMPLETE_COPY, type QuorumCopy, updateQuorumCopy } from "./quorum-copies.js";
 import { type Changes, withStaged } from "./staged-changes.js";
 import { checkProtection, followAccessMode, toStandbyCatalog } from "./standby-access.js";
 import { pagesAt, standbyDifferences } from "./standby-differences.js";
@@ -199,7 +198,13 @@ export class StandbyLoader {
     const applied = this.#position?.applied;
     if (keyspaces.length === 0 || this.#momentMs === 0 || applied === undefined) return;
     const update = { feed: this.#feed, limits: this.#limits, keyspaces, copy: this.#copy, applied };
-    for await (const copy of updateQuorumCopy(this.#term, update, signal)) this.#copy = copy;
+    for await (const copy of updateQuorumCopy(this.#term, update, signal)) await this.#note(copy);
+  }
+
+  async #note(copy: QuorumCopy): Promise<void> {
+    const isNew = copy.name !== this.#copy?.name;
+    this.#copy = copy;
+    if (isNew && copy.isIncomplete) await this.#options.warn(INCOMPLETE_COPY);
   }
 
   /** Up to when the quorum keyspaces have all writes, if that is long before the standby's moment. */
@@ -282,8 +287,6 @@ export class StandbyLoader {
     try {
       for (const damage of verified.damage)
         await warn(`an older base backup is used, because ${damage}`);
-      for (const name of verified.base.manifest.incomplete ?? [])
-        await warn(incompleteWarning(name));
       await this.#load(verified, chain);
       return "behind";
     } finally {
@@ -324,7 +327,7 @@ export class StandbyLoader {
     };
     if (isFirst) await this.#write([changes], begin);
     else await withStaged([changes()], (steps) => this.#write(steps, begin));
-    this.#copy = copyOf(base, cut);
+    await this.#note(copyOf(base, cut));
     await this.#reach(position, cut, catalog);
   }
 

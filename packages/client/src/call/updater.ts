@@ -347,30 +347,25 @@ class KeyQueue {
   async #writeChain({ members, links }: Round, stored: Stored): Promise<void> {
     this.#isUnconfirmed = false;
     this.#forecast.expectsWrite = true;
-    const answered = new Set<Update>();
-    const send = async ({ update, answer, link }: Member): Promise<boolean> => {
-      update.phase = "writing";
+    const open = new Set(members);
+    const byLink = Map.groupBy(members, ({ link }) => link);
+    const send = async (member: Member): Promise<boolean> => {
+      const { update, link } = member;
       const request = toRequest(this.#place, links, link, stored);
+      const bounds = this.#boundsFor([update]);
+      update.phase = "writing";
       try {
-        const written = (
-          await this.#caller.call("compareAndSet", request, this.#boundsFor([update]))
-        ).answer;
-        if (written.applied) {
-          update.onWritten?.(
-            written.revision,
-            Boolean(links[link]?.ttlMs || written.skippedDefaultTtl),
-          );
-          answered.add(update);
-          answer();
-        }
-        return written.applied;
+        const { answer: written } = await this.#caller.call("compareAndSet", request, bounds);
+        if (!written.applied) return false;
+        const isTtlFinal = Boolean(links[link]?.ttlMs || written.skippedDefaultTtl);
+        update.onWritten?.(written.revision, isTtlFinal);
+        for (const one of byLink.get(link) ?? []) if (open.delete(one)) one.answer();
+        return true;
       } catch (error) {
         // The refused value may stem from one that was never stored, so it gets a round of its own.
-        if (mayDependOnReads(error)) update.goesAlone = true;
-        else {
-          answered.add(update);
-          update.reject(error);
-        }
+        const isDenied = isClientError(error) && error.code === "CLIENT_PERMISSION_DENIED";
+        if (mayDependOnReads(error) && !isDenied) update.goesAlone = true;
+        else if (open.delete(member)) update.reject(error);
         return false;
       } finally {
         update.phase = "waiting";
@@ -379,12 +374,7 @@ class KeyQueue {
     const writers = members.filter(({ isWriter }) => isWriter);
     const applied = await Promise.all(writers.map((one) => one.update.inContext(() => send(one))));
     this.#chainLimit.adapt(applied);
-    const again: Update[] = [];
-    for (const { update, answer, link, isWriter } of members) {
-      if (!isWriter && applied[link] === true) answer();
-      else if (!answered.has(update)) again.push(update);
-    }
-    this.#putBack(again);
+    this.#putBack(Array.from(open, ({ update }) => update));
   }
 
   /** A call lasts until the latest deadline of its updates. */

@@ -48,8 +48,8 @@ export class AccessControl {
     const rootToken = await readTokenFile("--root-token-file", settings.rootTokenFile);
     const joinToken = await readTokenFile("--join-token-file", settings.joinTokenFile);
     const savedMap = await deps.directory.readMap();
-    const maxStalenessMs = settings.accessMaxStaleness;
-    const authorizer = new Authorizer(deps, { rootToken, savedMap, maxStalenessMs });
+    const { accessMaxStaleness: maxStalenessMs, auditBounds } = settings;
+    const authorizer = new Authorizer(deps, { rootToken, savedMap, maxStalenessMs, auditBounds });
     const isExposed = exposedAddresses(settings).length > 0;
     return new AccessControl(deps, authorizer, joinToken ?? rootToken, isExposed);
   }

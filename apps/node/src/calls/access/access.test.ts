@@ -101,7 +101,7 @@ async function rig() {
   };
   const authorizer = new Authorizer(
     { clock: { schedule }, logger, tls: undefined, founding: { refusal: starting } },
-    { rootToken: undefined, maxStalenessMs: 10_000, savedMap: undefined },
+    { rootToken: undefined, maxStalenessMs: 10_000, savedMap: undefined, auditBounds: true },
   );
   const map = new MapSource(latest);
   const meta = { refresh: async () => map.offer(await Promise.resolve(latest)) };

@@ -1,6 +1,6 @@
 /**
  * Log lines about denied and administrative calls and bulk deletes. They hold no values or secrets,
- * and no keys except the bounds of a range.
+ * and no keys, except the bounds of a range with `--audit-bounds`.
  */
 import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
@@ -37,11 +37,18 @@ export class AuditLog {
    */
   readonly #totals = new Map<string, number>();
   readonly #isToken: (text: string) => boolean;
+  readonly #showsBounds: boolean;
   #denials = new DenialQuota();
   #cancel: (() => void) | undefined;
 
   /** @param isToken whether a text is a token that this node knows */
-  constructor(logger: Logger, clock: Pick<Clock, "schedule">, isToken: (text: string) => boolean) {
+  constructor(
+    logger: Logger,
+    clock: Pick<Clock, "schedule">,
+    isToken: (text: string) => boolean,
+    showsBounds = false,
+  ) {
+    this.#showsBounds = showsBounds;
     this.#isToken = (text) => ISSUED_TOKEN.test(text) || isToken(text);
     this.#logger = logger;
     this.#clock = clock;
@@ -71,7 +78,7 @@ export class AuditLog {
     const target = { keyspace: this.#redact(keyspace || DEFAULT_KEYSPACE, ""), range: bounds };
     const stepAt = (at: Uint8Array): string =>
       createHash("sha256")
-        .update(JSON.stringify([entry.address, target]))
+        .update(JSON.stringify([entry.address, keyspace, range]))
         .update(at)
         .digest("base64");
     const step = cursor.length > 0 ? stepAt(cursor) : "";
@@ -114,6 +121,7 @@ export class AuditLog {
 
   #bound(bytes: Uint8Array | undefined): unknown {
     if (bytes === undefined || bytes.length === 0) return undefined;
+    if (!this.#showsBounds) return { bytes: bytes.length };
     const buffer = Buffer.from(bytes);
     return this.#redact(isUtf8(buffer) ? buffer.toString() : { hex: buffer.toString("hex") }, "");
   }

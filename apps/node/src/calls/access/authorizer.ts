@@ -30,6 +30,7 @@ export interface AuthorizerDeps {
 interface AuthorizerOptions {
   readonly rootToken: string | undefined;
   readonly maxStalenessMs: number;
+  readonly auditBounds: boolean;
   /** The cluster map that the node saved before it was last stopped. */
   readonly savedMap: ClusterMap | undefined;
 }
@@ -66,7 +67,7 @@ export class Authorizer {
     const { rootToken, savedMap, maxStalenessMs } = options;
     const isToken = (text: string): boolean =>
       this.#policy.byTokenHash(hashToken(text)) !== undefined;
-    this.audit = new AuditLog(loggerOf(logger, "audit"), clock, isToken);
+    this.audit = new AuditLog(loggerOf(logger, "audit"), clock, isToken, options.auditBounds);
     this.tls = tls;
     this.#clock = clock;
     this.#founding = founding;

@@ -1,11 +1,10 @@
 /** Turns the primary's keyspaces, quotas and access rules into those that a standby can have. */
 
-import { isDeepStrictEqual } from "node:util";
 import type { StandbyCatalog } from "@titan/proto";
 import { decodeRules, keptDefinitions } from "../../calls/access/access-service.js";
 import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
-import { type AccessState, NO_ACCESS_STATE } from "../../model/map/access-state.js";
+import { type AccessState, ALL_KEYSPACES, NO_ACCESS_STATE } from "../../model/map/access-state.js";
 import type { ClusterMap, Standby } from "../../model/map/cluster-map.js";
 import { catalogSchema } from "../../model/map/map-schema.js";
 import { type Catalog, followAccess } from "../../model/map/standby.js";
@@ -63,7 +62,7 @@ function toAccess(
   const { users, roles } = rules.length === 0 ? NO_ACCESS_STATE : decodeRules(rules);
   const before = map.access ?? NO_ACCESS_STATE;
   const { access } = followAccess(before, standby, { users, roles });
-  checkOwnRoles({ users, roles }, before, access);
+  checkOwnRoles({ users, roles }, access);
   const own = keptDefinitions({ users, roles }, access);
   if (own.length > 0) warnings.push(`the standby keeps its own definition of ${own.join(", ")}`);
   const keptUser = adminIn(access) === undefined ? adminIn(before) : undefined;
@@ -77,20 +76,27 @@ function toAccess(
 
 /**
  * The standby's own roles win over the primary's of the same name.
- * @throws KvError if that would newly give a user of the primary a grant that the primary does not
+ * @throws KvError if that would give a user of the primary a grant that the primary does not
  */
-function checkOwnRoles(primary: AccessState, before: AccessState, after: AccessState): void {
+function checkOwnRoles(primary: AccessState, after: AccessState): void {
   const holders = ({ users }: AccessState, role: string): string[] =>
     users.flatMap(({ name, roles }) => (roles.includes(role) ? name : []));
   for (const { name, grants } of primary.roles) {
     const here = after.roles.find((one) => one.name === name)?.grants ?? [];
-    if (here.every((grant) => grants.some((one) => isDeepStrictEqual(one, grant)))) continue;
-    const earlier = new Set(holders(before, name));
-    const user = holders(after, name).find((holder) => !earlier.has(holder));
+    if (here.every((grant) => grants.some((one) => covers(one, grant)))) continue;
+    const user = holders(primary, name).find((holder) => holders(after, name).includes(holder));
     if (user === undefined) continue;
     throw invalidField(
       "catalog.access_rules",
       `the standby's own role ${name} has grants that the primary's role of that name lacks, and the primary's user ${user} would gain them: revoke them, or delete the standby's role`,
     );
   }
+}
+
+type Grant = AccessState["roles"][number]["grants"][number];
+
+function covers({ permission, keyspace, prefix }: Grant, wanted: Grant): boolean {
+  const isInRange =
+    [ALL_KEYSPACES, wanted.keyspace].includes(keyspace) && wanted.prefix.startsWith(prefix);
+  return isInRange && ["admin", wanted.permission].includes(permission);
 }

@@ -189,7 +189,7 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
    * `REMOVE` deletes the key.
    *
    * `change` gets its own copy, may be async, and runs again if somebody else wrote first, so it
-   * should have no side effects. Concurrent updates of one client may be written as one change.
+   * should have no side effects. Concurrent updates have no fixed order.
    * @returns the value afterwards
    * @throws what `change` throws, with nothing written; ClientError `CLIENT_DECODE_FAILED` for the
    *   old value, `CLIENT_TIMEOUT` also if `change` does not return, and those of a put
