@@ -132,16 +132,14 @@ test.each(["relative", import.meta.filename])(
 );
 
 test.each([0, 1, 2])(
-  "with a node down, stopping a backup follower fails only if the write quorum is 1 (W = %i)",
+  "with a node down, stopping a backup follower fails, since any write may have had a W of 1 (W = %i)",
   async (w) => {
     const rig = new Rig();
     rig.keyspaces.push({ name: "carts", id: 2, defaultTtlMs: 0, quorum: { w } });
     const { follower } = await started({}, rig);
     rig.isNodeDown = true;
     await follower.stop();
-    expect(
-      follower.error === undefined ? rig.warnings.join() : (follower.error as Error).message,
-    ).toContain(w === 1 ? "only copy" : "a lower W");
+    expect((follower.error as Error).message).toContain("only copy");
   },
 );
 
