@@ -114,7 +114,9 @@ export async function expectValues(
 ): Promise<void> {
   const keys = Object.keys(values);
   expect(keys).not.toEqual([]);
-  expect(await client.getMany(keys, options)).toEqual(Object.values(values));
+  expect(await client.getMany(keys, { ...options, consistent: false })).toEqual(
+    Object.values(values),
+  );
 }
 
 /** @returns the keys and values that it has put */
