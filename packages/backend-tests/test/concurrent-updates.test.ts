@@ -25,7 +25,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_name, start) => {
     })();
     await Promise.all(values.map((value) => db.update(key, () => value, { timeoutMs: 60_000 })));
     // Concurrent calls have no order.
-    expect(new Set(await reading)).toEqual(new Set(values));
+    expect(new Set(await reading)).toEqual(new Set<unknown>(values));
   });
 
   test("they keep the expiry, also one that an earlier update has just set", async () => {

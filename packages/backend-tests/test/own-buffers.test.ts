@@ -39,7 +39,9 @@ const readsOf = (source: Reads) => [
 const CALLS: Record<string, (db: Db) => Promise<unknown>> = {
   reads: (db) => Promise.all([...readsOf(db), db.getEntry(key)]),
   async snapshot(db) {
-    await using snapshot = await db.snapshot();
+    await using snapshot = await (
+      db as Db & { snapshot(): Promise<Reads & AsyncDisposable> }
+    ).snapshot();
     return await Promise.all(readsOf(snapshot));
   },
   transaction: (db) =>
@@ -93,7 +95,7 @@ describe("on a store of bytes", () => {
 
   test("pooledBuffers lets values share a buffer", async () => {
     await using pooled = await Bitcask.open(":memory:", { pooledBuffers: true });
-    await fill(pooled as unknown as Db);
+    await fill(pooled);
     expect(pooled.getSync("size/1")?.buffer).toBe(pooled.getSync(key)?.buffer ?? null);
   });
 });
