@@ -119,10 +119,11 @@ test.each<[string, () => unknown]>([
 test("options that contain secrets can still be read, copied and passed on", () => {
   const options = optionsFromEnv({ TITAN_TOKEN: token });
   expect(inspect(options)).not.toMatch(SECRET);
+  expect(JSON.stringify(options)).not.toMatch(SECRET);
   for (const copy of [
     { ...options },
     structuredClone(options),
-    JSON.parse(JSON.stringify(options)),
+    JSON.parse(JSON.stringify({ ...options })),
   ]) {
     expect(copy).toStrictEqual({ token });
   }

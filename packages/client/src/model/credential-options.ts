@@ -147,6 +147,8 @@ export function optionsFromEnv(
   const set = Object.fromEntries(
     Object.entries(options).filter(([, value]) => value !== undefined),
   );
-  // JSON keeps the secrets, since programs pass these options to other processes that way.
+  // A logger that writes JSON must not show the token. A copy of the options has it.
+  const toJSON = (): object => ({ ...set, token: set["token"] && "(hidden)" });
+  Object.defineProperty(set, "toJSON", { value: toJSON });
   return hideProperties(set, ["token", "tokenFile"]);
 }
