@@ -119,7 +119,8 @@ test.each<[string, () => unknown]>([
 test("options that contain secrets can still be read, copied and passed on", () => {
   const options = optionsFromEnv({ TITAN_TOKEN: token });
   expect(inspect(options)).not.toMatch(SECRET);
-  expect(JSON.stringify(options)).not.toMatch(SECRET);
+  const misplaced = optionsFromEnv({ TITAN_TOKEN_FILE: token, TITAN_TLS_KEY_FILE: token });
+  expect(JSON.stringify([options, misplaced])).not.toMatch(SECRET);
   for (const copy of [
     { ...options },
     structuredClone(options),

@@ -64,6 +64,10 @@ test.concurrent("a user of the primary never gains the grants of the standby's o
   await to.access.grantRole("app", [{ permission: "read", keyspace: "*" }]);
   await from.access.grantRole("app", [{ permission: "read", keyspace: "default", prefix: "app/" }]);
   await from.access.createUser("shop", { roles: ["app"] });
+  // A user that both sites have is the standby's own, and gains nothing.
+  await to.access.grantRole("ops", [{ permission: "write", keyspace: "*" }]);
+  await from.access.grantRole("ops", [{ permission: "read", keyspace: "*" }]);
+  for (const site of [from, to]) await site.access.createUser("ops", { roles: ["ops"] });
   await from.put("a", "1");
   sites.follow();
   await sites.saved();

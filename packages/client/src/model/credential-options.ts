@@ -147,8 +147,17 @@ export function optionsFromEnv(
   const set = Object.fromEntries(
     Object.entries(options).filter(([, value]) => value !== undefined),
   );
-  // A logger that writes JSON must not show the token. A copy of the options has it.
-  const toJSON = (): object => ({ ...set, token: set["token"] && "(hidden)" });
+  // A logger that writes JSON must show no secret, which may also stand in the place of its file.
+  // A copy of the options has them all.
+  const hidden = (value: unknown) => (value === undefined ? undefined : "(hidden)");
+  const toJSON = (): object => ({
+    ...set,
+    token: hidden(set["token"]),
+    tokenFile: hidden(set["tokenFile"]),
+    ...(set["tls"] === tls && {
+      tls: { ...tls, keyFile: hidden(tls.keyFile), certFile: hidden(tls.certFile) },
+    }),
+  });
   Object.defineProperty(set, "toJSON", { value: toJSON });
   return hideProperties(set, ["token", "tokenFile"]);
 }

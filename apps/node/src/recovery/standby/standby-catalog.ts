@@ -61,8 +61,11 @@ function toAccess(
 ): Catalog["access"] {
   const { users, roles } = rules.length === 0 ? NO_ACCESS_STATE : decodeRules(rules);
   const before = map.access ?? NO_ACCESS_STATE;
-  const { access } = followAccess(before, standby, { users, roles });
-  checkOwnRoles({ users, roles }, access);
+  const { access, imported } = followAccess(before, standby, { users, roles });
+  checkOwnRoles(
+    { users: users.filter(({ name }) => imported.users.includes(name)), roles },
+    access,
+  );
   const own = keptDefinitions({ users, roles }, access);
   if (own.length > 0) warnings.push(`the standby keeps its own definition of ${own.join(", ")}`);
   const keptUser = adminIn(access) === undefined ? adminIn(before) : undefined;
@@ -76,15 +79,14 @@ function toAccess(
 
 /**
  * The standby's own roles win over the primary's of the same name.
+ * @param primary its roles, and those of its users that the standby takes
  * @throws KvError if that would give a user of the primary a grant that the primary does not
  */
 function checkOwnRoles(primary: AccessState, after: AccessState): void {
-  const holders = ({ users }: AccessState, role: string): string[] =>
-    users.flatMap(({ name, roles }) => (roles.includes(role) ? name : []));
   for (const { name, grants } of primary.roles) {
     const here = after.roles.find((one) => one.name === name)?.grants ?? [];
     if (here.every((grant) => grants.some((one) => covers(one, grant)))) continue;
-    const user = holders(primary, name).find((holder) => holders(after, name).includes(holder));
+    const user = primary.users.find(({ roles }) => roles.includes(name))?.name;
     if (user === undefined) continue;
     throw invalidField(
       "catalog.access_rules",
