@@ -5,10 +5,20 @@ import { beforeAll, expect, test } from "vitest";
 
 const timeoutMs = 120_000;
 let db: TitanClient;
+const methods = new Set<string>();
 
 beforeAll(async () => {
   const cluster = await TestCluster.start({ nodes: 1, shards: 4, waitTimeoutMs: timeoutMs });
-  db = new TitanClient({ endpoints: [cluster.endpoint("n1")], timeoutMs });
+  db = new TitanClient({
+    endpoints: [cluster.endpoint("n1")],
+    timeoutMs,
+    interceptors: [
+      ({ method }, next) => {
+        methods.add(method);
+        return next();
+      },
+    ],
+  });
   return () => db.close().then(() => cluster.shutdown());
 }, timeoutMs);
 
@@ -24,6 +34,7 @@ test.each([
   const write = (value: string) => db.batch(keys.map((key) => ({ type: "put", key, value })));
   if (others === LARGE) await db.putMany(LARGE.map((key) => [key, "x".repeat(1_000_000)]));
   await write("first");
+  methods.clear();
   const reading = new AbortController();
   const writer = (async () => {
     for (let round = 0; !reading.signal.aborted && round < 100_000; round++)
@@ -39,6 +50,9 @@ test.each([
     reading.abort();
     await writer;
   }
+  // Separate gets only sometimes fall on both sides of a batch.
+  expect(methods).not.toContain("get");
+  expect(methods.has("readSnapshot")).toBe(others.length > 0);
 });
 
 test("a stale read and a quorum keyspace read each key separately", async () => {
