@@ -71,7 +71,7 @@ function transfer(callers: number, contention: Contention): Row {
 
 function defaultGet(keys: "uniform" | "zipf", isAwaited: boolean): Row {
   const id = `default-get-${keys}${isAwaited ? "-awaited" : ""}`;
-  const label = `${isAwaited ? "await get" : "getSync"} ${keys}, default caches`;
+  const label = `${isAwaited ? "await get" : "getSync"} ${keys}, default caches and buffers`;
   const titanPhase: Phase = { kind: "read", keys, cache: "default", isAwaited };
   return row(id, label, read(keys, "default"), { titanPhase, peers: ["lmdb"] });
 }

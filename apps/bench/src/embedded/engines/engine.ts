@@ -28,6 +28,8 @@ export interface EngineSettings {
   readonly callers: number;
   /** The size of Titan's value cache: 0 for none, `undefined` for its default. Peers keep 128 MiB. */
   readonly valueCacheBytes: number | undefined;
+  /** Whether Titan gives each result a buffer of its own, as it does by default. */
+  readonly readsWithDefaults?: boolean;
   /** The total for write buffers and block cache. With it, Titan uses its disk index. */
   readonly memoryBytes?: number;
 }

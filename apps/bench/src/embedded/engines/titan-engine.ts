@@ -1,18 +1,22 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import type { Bitcask } from "@titan/bitcask";
 import { transferIn } from "../../bank.js";
-import { importFrom, ROOT } from "../../checkout.js";
+import { importFrom } from "../../checkout.js";
 import { countRows, type Engine, type EngineSettings } from "./engine.js";
 
 export async function importTitan(checkout: string) {
   const library = await importFrom(checkout, "packages/bitcask/dist/index.js");
-  return (settings: EngineSettings) => openTitan(library.Bitcask, settings, checkout === ROOT);
+  const options = readFileSync(join(checkout, "packages/bitcask/src/model/options.ts"), "utf8");
+  const hasPoolOption = options.includes("pooledBuffers");
+  return (settings: EngineSettings) => openTitan(library.Bitcask, settings, hasPoolOption);
 }
 
-/** @param isCurrent false for an earlier checkout, which pools its buffers without an option */
+/** @param hasPoolOption false for 0.8.0 and earlier releases, which always pool their buffers */
 async function openTitan(
   library: typeof Bitcask,
   settings: EngineSettings,
-  isCurrent: boolean,
+  hasPoolOption: boolean,
 ): Promise<Engine> {
   const store = await library.open(settings.directory, {
     sync: settings.isDurable ? "always" : "never",
@@ -21,7 +25,7 @@ async function openTitan(
     valueCacheBytes: settings.valueCacheBytes,
     ordered: true,
     indexImage: true,
-    ...(isCurrent && { pooledBuffers: true }),
+    ...(hasPoolOption && settings.readsWithDefaults !== true && { pooledBuffers: true }),
     ...(settings.memoryBytes !== undefined && {
       index: "disk",
       indexMemoryBytes: settings.memoryBytes,

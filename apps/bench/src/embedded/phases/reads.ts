@@ -20,7 +20,10 @@ const CHUNK_KEYS = 8192;
 /** `get` of present or missing keys. */
 export const runRead: PhaseRun<"read"> = async (context, phase) => {
   const { job } = context;
-  const engine = await context.open({ valueCacheBytes: valueCacheBytes(job, phase.cache) });
+  const engine = await context.open({
+    valueCacheBytes: valueCacheBytes(job, phase.cache),
+    readsWithDefaults: phase.cache === "default",
+  });
   // A missing key counts as zero bytes.
   const length = phase.keys === "missing" ? 0 : job.valueBytes;
   const nextKeys = keyChunks(context, phase.keys);
