@@ -2,6 +2,7 @@
  * Restores the original cluster's access control, and refuses to expose keys that it protected.
  */
 
+import { coversGrant, type StoredGrant } from "@titan/kv-common";
 import type { GetStatusResponse, NodeCapacity } from "@titan/proto";
 import { type ClusterCalls, type ClusterSettings, protectionOf } from "../model/cluster-calls.js";
 import { mismatch } from "../model/errors.js";
@@ -119,10 +120,8 @@ export async function restoreAccess(
 
 interface Rules {
   readonly users: readonly { name: string; roles: string[] }[];
-  readonly roles: readonly { name: string; grants: Grant[] }[];
+  readonly roles: readonly { name: string; grants: StoredGrant[] }[];
 }
-/** The prefix is in hex digits. */
-type Grant = Record<"permission" | "keyspace" | "prefix", string>;
 
 function parseRules(json: Uint8Array): Rules {
   return JSON.parse(Buffer.from(json).toString() || '{"users":[],"roles":[]}') as Rules;
@@ -141,7 +140,7 @@ export async function checkRoles(calls: ClusterCalls, { rules }: AccessPlan): Pr
   for (const { name, grants } of saved.roles) {
     const user = added.find(({ roles }) => roles.includes(name));
     const here = present.roles.find((one) => one.name === name)?.grants ?? [];
-    const gained = here.find((grant) => !grants.some((one) => covers(one, grant)));
+    const gained = here.find((grant) => !grants.some((one) => coversGrant(one, grant)));
     if (user === undefined || gained === undefined) continue;
     throw mismatch(
       `role ${name} allows more here than in the backup (${gained.permission} in keyspace ${gained.keyspace}), and the restored user ${user.name} would gain that: revoke it, create that user first, or restore no users with --no-access`,
@@ -173,7 +172,7 @@ export async function missingGrants(
     const present = roles.find((one) => one.name === name)?.grants;
     const commands = grants.flatMap((grant) => {
       const keyspace = names.get(grant.keyspace);
-      if (!keyspace || present?.some((one) => covers(one, { ...grant, keyspace }))) return [];
+      if (!keyspace || present?.some((one) => coversGrant(one, { ...grant, keyspace }))) return [];
       return `titan role grant ${name} ${grant.permission} --keyspace ${keyspace}${prefixFlags(grant)}`;
     });
     if (commands.length === 0 || (present === undefined && importsRoles)) return [];
@@ -182,12 +181,7 @@ export async function missingGrants(
   });
 }
 
-function covers({ permission, keyspace, prefix }: Grant, wanted: Grant): boolean {
-  const isInRange = ["*", wanted.keyspace].includes(keyspace) && wanted.prefix.startsWith(prefix);
-  return isInRange && ["admin", wanted.permission].includes(permission);
-}
-
-function prefixFlags({ prefix }: Grant): string {
+function prefixFlags({ prefix }: StoredGrant): string {
   const text = Buffer.from(prefix, "hex").toString();
   if (/^[\w/:.@-]*$/.test(text)) return text && ` --prefix=${text}`;
   return ` --prefix=${prefix} --key-encoding hex`;

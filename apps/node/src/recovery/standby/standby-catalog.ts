@@ -1,10 +1,11 @@
 /** Turns the primary's keyspaces, quotas and access rules into those that a standby can have. */
 
+import { coversGrant } from "@titan/kv-common";
 import type { StandbyCatalog } from "@titan/proto";
 import { decodeRules, keptDefinitions } from "../../calls/access/access-service.js";
 import { DEFAULT_KEYSPACE } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
-import { type AccessState, ALL_KEYSPACES, NO_ACCESS_STATE } from "../../model/map/access-state.js";
+import { type AccessState, NO_ACCESS_STATE } from "../../model/map/access-state.js";
 import type { ClusterMap, Standby } from "../../model/map/cluster-map.js";
 import { catalogSchema } from "../../model/map/map-schema.js";
 import { type Catalog, followAccess } from "../../model/map/standby.js";
@@ -85,7 +86,7 @@ function toAccess(
 function checkOwnRoles(primary: AccessState, after: AccessState): void {
   for (const { name, grants } of primary.roles) {
     const here = after.roles.find((one) => one.name === name)?.grants ?? [];
-    if (here.every((grant) => grants.some((one) => covers(one, grant)))) continue;
+    if (here.every((grant) => grants.some((one) => coversGrant(one, grant)))) continue;
     const user = primary.users.find(({ roles }) => roles.includes(name))?.name;
     if (user === undefined) continue;
     throw invalidField(
@@ -93,12 +94,4 @@ function checkOwnRoles(primary: AccessState, after: AccessState): void {
       `the standby's own role ${name} has grants that the primary's role of that name lacks, and the primary's user ${user} would gain them: revoke them, or delete the standby's role`,
     );
   }
-}
-
-type Grant = AccessState["roles"][number]["grants"][number];
-
-function covers({ permission, keyspace, prefix }: Grant, wanted: Grant): boolean {
-  const isInRange =
-    [ALL_KEYSPACES, wanted.keyspace].includes(keyspace) && wanted.prefix.startsWith(prefix);
-  return isInRange && ["admin", wanted.permission].includes(permission);
 }
