@@ -23,6 +23,8 @@ interface DepartedDeps {
  * was draining.
  */
 const REJOIN_DELAY_MS = 30_000;
+/** The subdirectories for the replicas of earlier memberships. Each can be as large as the node. */
+const KEPT_NAMES = ["departed", "departed.2", "departed.3"];
 
 /**
  * Clears the data directory of a node that has left. The marker file that records the departure is
@@ -64,20 +66,19 @@ export async function discardDepartedData(
 }
 
 /**
- * Moves the remaining replicas to the subdirectory `departed`, or to `departed.2` and so on if that
- * exists. A node deletes a replica once it has verified that its history matches the cluster's, so
- * any that remain may hold writes that the cluster has lost.
+ * Moves the remaining replicas to a subdirectory. A node deletes a replica once it has verified that
+ * its history matches the cluster's, so any that remain may hold writes that the cluster has lost.
  * @returns the path of the subdirectory, if there was anything to keep
  */
 async function keepReplicas(
   directory: NodeDirectory,
   fileSystem: FileSystem,
 ): Promise<string | undefined> {
-  const first = fileSystem.join(directory.path, "departed");
-  const next = new NodeDirectory(fileSystem, `${first}.new`);
+  const next = new NodeDirectory(fileSystem, fileSystem.join(directory.path, "departed.new"));
   const isResumed = await next.hasLeft();
   if (!isResumed && (await pathsIn(fileSystem, directory.shardsPath)).length === 0)
     return undefined;
+  const kept = await unusedPath(directory, fileSystem);
   await next.mark("forked", "all groups\n");
   await next.writeLeft();
   await syncNames(fileSystem, directory.path);
@@ -96,11 +97,21 @@ async function keepReplicas(
   for (const [at, path] of directory.memberPaths.slice(0, -1).entries()) {
     await move(path, next.memberPaths[at] as string);
   }
-  let kept = first;
-  for (let count = 2; (await fileSystem.stat(kept)) !== undefined; count += 1)
-    kept = `${first}.${count}`;
   await move(next.path, kept);
   return kept;
+}
+
+/** @throws NodeError `NODE_CLUSTER_REFUSED` if all of {@link KEPT_NAMES} exist */
+async function unusedPath({ path }: NodeDirectory, fileSystem: FileSystem): Promise<string> {
+  for (const name of KEPT_NAMES) {
+    const candidate = fileSystem.join(path, name);
+    if ((await fileSystem.stat(candidate)) === undefined) return candidate;
+  }
+  throw new NodeError(
+    "NODE_CLUSTER_REFUSED",
+    `this node has left its cluster, and ${path} already has the data of earlier removals in ${KEPT_NAMES.join(", ")}. ` +
+      "To join again, delete one of these or move it away (@titan/node/docs/operate/runbooks.md#forked-history)",
+  );
 }
 
 /**
