@@ -73,6 +73,29 @@ test(
     }),
 );
 
+test.each(["from the start", "later"])(
+  "keyspace names and access rules are not readable in a node that is encrypted %s",
+  LONG_TIMEOUT,
+  (when) =>
+    withNodes(async (nodes) => {
+      const options = await withKeys(nodes, OLD);
+      const node = await nodes.start({ nodeId: "n1", ...(when === "later" ? {} : options) });
+      await using client = new TitanClient({ endpoints: [node.address], timeoutMs: 60_000 });
+      await client.admin.createKeyspace(MARKER);
+      await client.access.grantRole(`${MARKER}-role`, [{ permission: "read", keyspace: MARKER }]);
+      await client.close();
+      await node.close();
+      if (when === "later") {
+        expect(await leaksIn(nodes.dataDir("n1"))).toContain("cluster-map.json");
+        await visit(nodes, options);
+      }
+      expect(await leaksIn(nodes.dataDir("n1"))).toBe("");
+
+      await visit(nodes, await withKeys(nodes, NEW, OLD));
+      expect(await visit(nodes, await withKeys(nodes, NEW))).toBeGreaterThan(1);
+    }),
+);
+
 test("encryption that is interrupted at any step continues at the next start", LONG_TIMEOUT, () =>
   withNodes(async (nodes) => {
     await visit(nodes, {});
