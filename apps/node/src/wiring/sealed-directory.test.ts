@@ -17,8 +17,11 @@ async function saved(featureLevel: number, writtenWith: DataKeys | undefined) {
   await directory.writeMap(map);
   const read = (keys: DataKeys) => nodeDirectory(files, "/data", keys).readMap();
   const textOf = (name: string) => Buffer.from(files.contents(`/data/${name}`)).toString();
-  const { format } = JSON.parse(textOf("node.json"));
-  return { map, read, format, text: textOf("cluster-map.json") };
+  const stored = () => ({
+    format: JSON.parse(textOf("node.json")).format,
+    text: textOf("cluster-map.json"),
+  });
+  return { map, read, directory, stored, ...stored() };
 }
 
 describe.each([11, 12])("at feature level %i", (level) => {
@@ -41,14 +44,16 @@ describe.each([11, 12])("at feature level %i", (level) => {
   });
 });
 
-test("during an upgrade, the last release can still read the directory", async () => {
+test("during an upgrade, the directory keeps the last release's form", async () => {
   const { text, format } = await saved(11, new DataKeys(KEY));
   expect(JSON.parse(text)).toMatchObject({ clusterId: "c1", featureLevel: 11 });
   expect(format).toBe(3);
 });
 
 test("after the upgrade, all of the map is encrypted and earlier releases are locked out", async () => {
-  const { text, format } = await saved(12, new DataKeys(KEY));
+  const { map, directory, stored } = await saved(11, new DataKeys(KEY));
+  await directory.writeMap({ ...map, featureLevel: 12 });
+  const { text, format } = stored();
   expect(Object.keys(JSON.parse(text))).toEqual(["crc32", "sealed"]);
   expect(format).toBe(4);
 });
