@@ -1,4 +1,4 @@
-import { rm } from "node:fs/promises";
+import { mkdir, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Bitcask } from "@titan/bitcask";
 import { diagnose } from "@titan/client/doctor";
@@ -7,6 +7,25 @@ import { expect, test } from "vitest";
 import { TestCluster } from "../../src/testing/index.js";
 import { bytes, connect } from "../support/test-node.js";
 import { firstStoreOf } from "./support/first-store.js";
+
+/** @returns how many values of shard 0 it has changed from "right" to "wrong" */
+async function falsify(dataDir: string): Promise<number> {
+  const store = await Bitcask.open(await firstStoreOf(dataDir, 0), {
+    sync: "always",
+  });
+  let changed = 0;
+  for await (const { key, value } of store.entries({})) {
+    const at = Buffer.from(value).indexOf("right");
+    if (at < 0) continue;
+    const wrong = Buffer.from(value);
+    wrong.write("wrong", at);
+    await store.put(key, wrong);
+    changed += 1;
+  }
+  await store.close();
+  expect(changed).toBeGreaterThan(0);
+  return changed;
+}
 
 test("the audit finds a modified replica, and replaces it with the majority's data", async () => {
   const found: string[] = [];
@@ -27,20 +46,7 @@ test("the audit finds a modified replica, and replaces it with the majority's da
   const victim = cluster.nodes.find((id) => id !== leader) ?? "";
   await cluster.stop(victim);
 
-  const store = await Bitcask.open(await firstStoreOf(cluster.dataDir(victim), 0), {
-    sync: "always",
-  });
-  let changed = 0;
-  for await (const { key, value } of store.entries({})) {
-    const at = Buffer.from(value).indexOf("right");
-    if (at < 0) continue;
-    const wrong = Buffer.from(value);
-    wrong.write("wrong", at);
-    await store.put(key, wrong);
-    changed += 1;
-  }
-  await store.close();
-  expect(changed).toBeGreaterThan(0);
+  const changed = await falsify(cluster.dataDir(victim));
 
   await cluster.start(victim);
   const { kv, channel } = connect(cluster.endpoint(victim));
@@ -88,3 +94,40 @@ test("the audit finds a modified replica, and replaces it with the majority's da
     channel.close();
   }
 });
+
+test("a node replaces no kept replica, and with three takes the shard only after one is deleted", async () => {
+  await using cluster = await TestCluster.start({
+    shards: 1,
+    storage: "temporary",
+    auditInterval: "200ms",
+  });
+  await cluster.client().put("k", "right");
+  await cluster.caughtUp();
+  const leader = await cluster.leaderOf("k");
+  const victim = cluster.nodes.find((id) => id !== leader) ?? "";
+  const shards = join(cluster.dataDir(victim), "shards");
+  await cluster.stop(victim);
+  await falsify(cluster.dataDir(victim));
+  for (const name of ["0.divergent", "0.divergent.2"]) {
+    await mkdir(join(shards, name));
+    await writeFile(join(shards, name, "earlier"), "");
+  }
+
+  await cluster.start(victim);
+  const client = cluster.client(leader);
+  await cluster.until("doctor names the way out", async () => {
+    const { findings } = diagnose([{ kind: "status", status: await client.status() }]);
+    return findings.some(({ meaning }) => meaning.includes("delete one of them"));
+  });
+  expect((await readdir(shards)).sort()).toEqual(["0.divergent", "0.divergent.2", "0.divergent.3"]);
+  expect(await readdir(join(shards, "0.divergent"))).toEqual(["earlier"]);
+  expect(await readdir(join(shards, "0.divergent.2"))).toEqual(["earlier"]);
+  await client.put("k", "later");
+
+  await rm(join(shards, "0.divergent"), { recursive: true });
+  await cluster.until("the node has a replica again", async () =>
+    (await readdir(shards)).includes("0"),
+  );
+  await cluster.settled();
+  expect(await cluster.client(victim).get("k")).toBe("later");
+}, 60_000);

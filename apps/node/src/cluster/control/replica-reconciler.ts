@@ -12,6 +12,7 @@ import { KeyTurns } from "@titan/kv-common";
 import { backoffMs, equalJitterMs, type Random } from "@titan/platform";
 import { type ClusterMap, holdersOf } from "../../model/map/cluster-map.js";
 import type { OpenShardReplica } from "../../shard/running-replica.js";
+import { checkRoomToKeep } from "../../shard/store/shard-directory.js";
 import type { StoreFailure } from "./store-failure.js";
 import type { WorkerDeps } from "./worker-deps.js";
 
@@ -34,7 +35,7 @@ interface ReplicaReconcilerDeps extends Pick<WorkerDeps, "self" | "map" | "clock
   ) => Promise<OpenShardReplica>;
   /** Whether the group's leader confirms this node's removal; false if it cannot be reached. */
   readonly isExpelled: (shard: number) => Promise<boolean>;
-  readonly listDivergent: () => Promise<readonly number[]>;
+  readonly listDivergent: () => Promise<readonly string[]>;
   readonly onOpened: (replica: OpenShardReplica) => void;
 }
 
@@ -71,7 +72,9 @@ export class ReplicaReconciler {
   readonly #reopenings = new Map<number, () => void>();
   readonly #queues: KeyTurns;
   #queued = 0;
-  #divergent: readonly number[] = [];
+  #divergent: readonly string[] = [];
+  /** Resolves once `#divergent` has what the start or the last removal has left on disk. */
+  #listing: Promise<void> | undefined;
   #endListening: () => void = () => undefined;
   #isStopped = false;
   #stopsInARow = 0;
@@ -88,7 +91,7 @@ export class ReplicaReconciler {
     for (const shard of present) this.#leftOver.add(shard);
     this.#endListening = this.#deps.map.onChange((map) => this.#reconcileAll(map));
     this.#reconcileAll(this.#deps.map.current);
-    void this.#findDivergent();
+    this.#listing = this.#findDivergent();
   }
 
   /** The replica of a shard, if it is open here. */
@@ -167,10 +170,10 @@ export class ReplicaReconciler {
   }
 
   /**
-   * The shards whose divergent data is kept in a directory `N.divergent`. The list is refreshed in
+   * The directories that keep divergent replicas, such as `7.divergent`. The list is refreshed in
    * the background, so a deleted directory disappears from the next call's result.
    */
-  keptDivergent(): readonly number[] {
+  keptDivergent(): readonly string[] {
     if (this.#divergent.length > 0) void this.#findDivergent();
     return this.#divergent;
   }
@@ -248,9 +251,13 @@ export class ReplicaReconciler {
       const isFounder = origin
         ? await clones.claim(shard)
         : replicas.includes(self) && founders.includes(self);
-      const replica = await this.#inQueue(async () =>
-        this.#isStopped ? undefined : open(shard, isFounder ? founders : undefined),
-      );
+      const replica = await this.#inQueue(async () => {
+        if (!isFounder && !this.#leftOver.has(shard)) {
+          await this.#listing;
+          checkRoomToKeep(this.keptDivergent(), shard);
+        }
+        return this.#isStopped ? undefined : open(shard, isFounder ? founders : undefined);
+      });
       if (replica === undefined) return false;
       slot.replica = replica;
       slot.failures = 0;
@@ -274,7 +281,7 @@ export class ReplicaReconciler {
     const { replica } = slot;
     slot.replica = undefined;
     await replica.destroy();
-    void this.#findDivergent();
+    this.#listing = this.#findDivergent();
     this.#leftOver.delete(shard);
     logger.info({ shard }, "removed a replica that moved to another node");
     return true;

@@ -205,7 +205,7 @@ export class Auditor {
     logger.error(
       { shard, nodes: names, digests: Object.fromEntries(digests) },
       "audit: a replica has different data from the majority because of a disk fault, a rollback or a bug. It will be replaced by " +
-        `a snapshot from the majority, and kept in shards/${shard}.divergent; check the disk of that node`,
+        `a snapshot from the majority, and kept in shards/${shard}.divergent or a numbered copy; check the disk of that node`,
     );
     const [node] = nodes;
     if (node === undefined) return;

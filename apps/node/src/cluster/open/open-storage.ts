@@ -117,7 +117,7 @@ function findingsOf(
   keyMemory: KeyMemory,
 ) {
   const { balancer, activity, divergent } = deps.workerFindings();
-  const kept = replicas.keptDivergent().map((shard) => `shards/${shard}.divergent`);
+  const kept = replicas.keptDivergent().map((name) => `shards/${name}`);
   return {
     balancer,
     activity,
