@@ -70,7 +70,7 @@ test("the puts of a run continue in an opened session if the cluster has no name
   const { node, client } = await connected();
   node.hasNamedSessions = false;
   await client.putMany(entries);
-  expect([await client.count(), node.count("openSession")]).toEqual([50, 1]);
+  expect([await client.count({ consistent: false }), node.count("openSession")]).toEqual([50, 1]);
 });
 
 test("the puts of a run leave a node that is silent", async () => {
@@ -89,7 +89,7 @@ test("the puts of a run leave a node that is silent", async () => {
   };
   await vi.waitUntil(hasRepeated, { interval: 1, timeout: 60_000 });
   await run;
-  expect(await client.count()).toBe(50);
+  expect(await client.count({ consistent: false })).toBe(50);
 });
 
 test.each(["CLIENT_ABORTED", "CLIENT_CLOSED", "CLIENT_TIMEOUT"])(

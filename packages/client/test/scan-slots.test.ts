@@ -27,7 +27,8 @@ function connect(options: ClientOptions<"string", "string"> = {}) {
   async function count(keyspace: string, scans: number, ms: number): Promise<unknown[]> {
     const results: unknown[] = [];
     const note = (result: unknown) => results.push(result);
-    for (let at = 0; at < scans; at++) client.view({ keyspace }).count().then(note, note);
+    for (let at = 0; at < scans; at++)
+      client.view({ keyspace }).count({ consistent: false }).then(note, note);
     await server.advance(0);
     await server.advance(ms);
     return results;

@@ -58,6 +58,7 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
   test("every call that escapes in(tx) is refused, also after an await", async () => {
     const things = await open("escapes");
     await things.put({ id: 1, group: 1 });
+    const queue = await openQueue(db, "escaping-jobs");
     const escapes: ((tx: Reader) => unknown)[] = [
       () => db.get("key"),
       () => db.has("key"),
@@ -77,6 +78,9 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
       () => things.indexes(),
       () => things.live().next(),
       () => things.put({ id: 2 }),
+      () => queue.count(),
+      () => queue.stats(),
+      () => queue.get("key"),
       (tx) => things.in(tx).put({ id: 2 }),
       (tx) => things.in(tx).update(1, () => undefined),
       (tx) => things.in(tx).deleteMany({ gte: 0 }),

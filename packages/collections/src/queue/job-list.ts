@@ -1,10 +1,10 @@
 /** Lists jobs, and finds or removes a single one. */
-import { attempt, type CallOptions, COLLECTION, type RunOptions } from "@titan/kv-common";
+import { attempt, type CallOptions } from "@titan/kv-common";
 import { CollectionError } from "../model/errors.js";
 import type { JobListOptions, JobState, QueuedJob } from "./api.js";
 import { cancelKeyedJob, readKeyUse } from "./keyed-jobs.js";
 import { readLabels } from "./labels.js";
-import type { ByteTransaction, QueueContext } from "./queue-context.js";
+import { asPlainRead, type ByteTransaction, type QueueContext } from "./queue-context.js";
 import { addedAtMs, isBlocked, isRunning, JOB_ID, type JobFields, toText } from "./queue-keys.js";
 
 /** How many values a listing reads at once. */
@@ -83,10 +83,9 @@ export async function getJob(
   key: string,
   options: CallOptions | undefined,
 ): Promise<QueuedJob<unknown> | undefined> {
-  const { store, keys, clock } = context;
+  const { store, clock } = context;
   await context.clusterTime?.update(options);
-  // It only reads, so it may be called within another transaction.
-  const call: RunOptions = { ...options, independent: true, [COLLECTION]: keys.root };
+  const call = asPlainRead(context, options);
   const use = await store.transaction((tx) => readKeyUse(context, tx, key), call);
   const holder = use.unstarted?.job === undefined ? use.started : use.unstarted;
   return holder?.job && describe(context, holder.jobKey, holder.job.value, key, clock.wallMs());

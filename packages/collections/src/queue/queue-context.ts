@@ -1,5 +1,14 @@
 /** What the parts of an open queue share, and the checks of its store. */
-import { attempt, type Expecting, type Key, type Transaction } from "@titan/kv-common";
+import {
+  attempt,
+  type CallOptions,
+  COLLECTION,
+  type Expecting,
+  type Key,
+  PLAIN_READ,
+  type RunOptions,
+  type Transaction,
+} from "@titan/kv-common";
 import { CollectionError } from "../model/errors.js";
 import type { DefaultTtlCheck } from "../records/context/default-ttl-check.js";
 import type { ClusterTime } from "./cluster-time.js";
@@ -26,6 +35,11 @@ export interface QueueContext {
   readonly leaseMs: number;
   readonly backoffMs: readonly number[];
   readonly countInterruptions: boolean;
+}
+
+/** The options of a transaction that only reads, and so may be called within another one. */
+export function asPlainRead({ keys }: QueueContext, call: CallOptions | undefined): RunOptions {
+  return { ...call, independent: true, [PLAIN_READ]: true, [COLLECTION]: keys.root };
 }
 
 /** @param stored the value of the queue's format key */

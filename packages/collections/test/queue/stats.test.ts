@@ -1,15 +1,28 @@
 /** What an operator sees of a queue, and discarding its dead letters. */
+import { COUNT, KEYS_ONLY } from "@titan/kv-common";
 import { expect, test } from "vitest";
 import { openQueue } from "../../src/queue/index.js";
 import { all, drain, gate, intercepted, manualStore, startWorker } from "./support.js";
 
 const fail = () => Promise.reject(new Error("failed"));
 
+/** Passes each call of a read-only transaction's `tx` through `around`. */
+const withSnapshotCalls: typeof intercepted = (db, around) =>
+  intercepted(db, (method, call, args) => {
+    const [work, options] = args as [(tx: unknown) => unknown, { readOnly?: boolean } | undefined];
+    if (method !== "transaction" || !options?.readOnly) return around(method, call, args);
+    args[0] = (tx: typeof db) => work(intercepted(tx, around));
+    return call();
+  });
+
 test("stats counts each kind of job from the keys alone", async () => {
   const { db, advance } = await manualStore();
   const calls = new Set<string>();
   const monitor = await openQueue(
-    intercepted(db, (method, call) => calls.add(method) && call()),
+    withSnapshotCalls(db, (method, call, [range]) => {
+      calls.add(KEYS_ONLY in Object(range) ? "keys" : method);
+      return call();
+    }),
     "q",
   );
   calls.clear();
@@ -32,7 +45,7 @@ test("stats counts each kind of job from the keys alone", async () => {
   });
   await db.put("q~queue{q}#job#!", "not a job");
   expect(await monitor.stats()).toMatchObject({ oldestWaitMs: 700 });
-  expect(calls).toEqual(new Set(["count", "keys"]));
+  expect(calls).toEqual(new Set([String(COUNT), "keys"]));
 });
 
 test.each([1, 2])("stats counts a job once if it is claimed before count %i", async (late) => {
@@ -42,8 +55,8 @@ test.each([1, 2])("stats counts a job once if it is claimed before count %i", as
   const claimed = gate();
   let counts = 0;
   const monitor = await openQueue(
-    intercepted(db, (method, call) =>
-      method === "count" && ++counts === late ? claimed.opened.then(call) : call(),
+    withSnapshotCalls(db, (method, call) =>
+      method === String(COUNT) && ++counts === late ? claimed.opened.then(call) : call(),
     ),
     "q",
   );

@@ -26,7 +26,10 @@ export function gate() {
 }
 
 /** Passes each call of `db` and of its views through `around`. */
-export function intercepted(db: Db, around: (method: string, call: () => unknown) => unknown): Db {
+export function intercepted(
+  db: Db,
+  around: (method: string, call: () => unknown, args: unknown[]) => unknown,
+): Db {
   return new Proxy(db, {
     get(target, name) {
       const member = Reflect.get(target, name);
@@ -34,7 +37,7 @@ export function intercepted(db: Db, around: (method: string, call: () => unknown
       return (...args: unknown[]) =>
         name === "view"
           ? intercepted(member.apply(target, args), around)
-          : around(String(name), () => member.apply(target, args));
+          : around(String(name), () => member.apply(target, args), args);
     },
   });
 }

@@ -22,6 +22,7 @@ import {
   COLLECTION,
   type FetchOptions,
   type FetchOutcome,
+  PLAIN_READ,
   RECORD_WRITE,
   type RunOptions,
 } from "../calls/collections-contract.js";
@@ -183,7 +184,7 @@ export class TransactionRunner {
     }
     const { independent = false } = options;
     if (typeof independent !== "boolean") throw new TypeError("independent must be true or false");
-    if (!independent) this.refuseInLiveFunction();
+    if (!independent || PLAIN_READ in options) this.refuseInLiveFunction();
     if (!independent && isInsideCallback(this.#writers.owner)) {
       const message =
         "transactions cannot be nested; pass tx to the inner function, " +

@@ -248,8 +248,9 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   values(options?: WithQuorum<RangeOptions>): AsyncIterableIterator<V>;
 
   /**
-   * The number of keys in a range, up to `limit`. The nodes count in steps, each with the deadline
-   * of a page, so writes during the count may or may not be included.
+   * The number of keys in a range, up to `limit`, at one instant. The nodes count a snapshot in steps,
+   * each with its own deadline. With `consistent: false`, a weaker read or a quorum keyspace, they
+   * count what a scan would return.
    * @example const waiting = await client.count({ prefix: "jobs/" });
    */
   count(options?: CountOptions): Promise<number>;

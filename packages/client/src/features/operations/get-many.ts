@@ -26,8 +26,7 @@ export async function getMany(
   options: GetOptions & { readonly consistent?: boolean | undefined },
   getOne: (key: Uint8Array, options: GetOptions) => Promise<GetResponse>,
 ): Promise<GetResponse[]> {
-  const { consistency = "linearizable", maxStalenessMs, r } = options;
-  const isWeak = consistency !== "linearizable" || (maxStalenessMs ?? r) !== undefined;
+  const isWeak = isWeakRead(options);
   const consistent = options.consistent ?? (!isWeak && keys.length > 1);
   if (typeof consistent !== "boolean") throw new TypeError("consistent must be true or false");
   if (!consistent) return forMany(source.caller, keys, getOne, options);
@@ -50,6 +49,14 @@ export async function getMany(
     if (!isQuorumKeyspace || options.consistent === true) throw error;
     return forMany(source.caller, keys, getOne, rest());
   }
+}
+
+/** Whether the caller asks for a read that need not be linearizable. */
+export function isWeakRead(
+  options: Pick<GetOptions, "consistency" | "maxStalenessMs" | "r">,
+): boolean {
+  const { consistency = "linearizable", maxStalenessMs, r } = options;
+  return consistency !== "linearizable" || (maxStalenessMs ?? r) !== undefined;
 }
 
 function isTooLarge(error: unknown): boolean {

@@ -4,13 +4,15 @@ import { checkDeletedRange, ORDERED_RANGE, skippingErrors, withOwnBounds } from 
 import { checkOptions, type OptionNames } from "@titan/platform";
 import type { KeyValue, ScanRequest } from "@titan/proto";
 import { partlyDone } from "../../call/many.js";
-import type { ClientError } from "../../model/errors.js";
+import { type ClientError, isClientError } from "../../model/errors.js";
 import { BOUNDS, type Key, NO_BYTES, toKeyRange } from "../../model/keys.js";
 import { freshness } from "../../model/messages.js";
 import { CALL_OPTIONS, checkFlag, checkOptional } from "../../model/options.js";
 import { QUORUM_OPTIONS, readQuorum, writeQuorum } from "../../model/quorum-options.js";
-import type { QuorumOptions, ReadOptions, WithQuorum } from "../../model/requests.js";
+import type { CallOptions, QuorumOptions, ReadOptions, WithQuorum } from "../../model/requests.js";
+import { countKeys, readPages } from "../snapshot/snapshot-reads.js";
 import type { View } from "../view/view.js";
+import { isWeakRead } from "./get-many.js";
 import { type Page, PageRows } from "./page-rows.js";
 
 /** Which keys are read, in byte order. Without bounds: all of them. */
@@ -62,6 +64,9 @@ const DELETE_RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = {
   ...CALL_OPTIONS,
   ...QUORUM_OPTIONS,
 };
+
+/** A count starts again if the replicas that hold its snapshot have restarted or moved. */
+const SNAPSHOT_ATTEMPTS = 3;
 
 /** A view of the client, or a snapshot. */
 export interface RangeSource {
@@ -140,15 +145,59 @@ function toScanOptions(
   return all.limit === Number.POSITIVE_INFINITY ? { ...all, limit: undefined } : all;
 }
 
-/** Counts the keys of a range. A node that ignores `countOnly` sends the keys, so those count too. */
-export async function count(view: RangeSource, given?: CountOptions): Promise<number> {
+/**
+ * Counts the keys of a range at one instant. It counts what a scan would return only if the caller
+ * asks for that or for a weaker read, and in a quorum keyspace, where no write covers two keys.
+ */
+export async function count(view: View, given?: CountOptions): Promise<number> {
   checkOptions(given, COUNT_OPTIONS, "count()");
   const options = toScanOptions(given, true);
-  const request = { ...toRequest(view, options), reverse: false, countOnly: true };
+  const request = { ...toRequest(view, options), reverse: false };
+  if (request.range === undefined) {
+    view.caller.checkCallable(options);
+    return 0;
+  }
+  if (options.consistent === false || isWeakRead(options))
+    return countScanned(view, request, options);
+  const call = { timeoutMs: options.timeoutMs, signal: options.signal };
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await countInSnapshot(view, request, call);
+    } catch (error) {
+      if (!isClientError(error)) throw error;
+      if (error.reason === "NEEDS_CONSENSUS") return countScanned(view, request, options);
+      if (error.metadata["snapshot"] !== "lost" || attempt === SNAPSHOT_ATTEMPTS) throw error;
+    }
+  }
+}
+
+async function countInSnapshot(
+  view: View,
+  request: ScanRequest,
+  call: CallOptions,
+): Promise<number> {
+  const handle = await view.snapshots.open(view.keyspace, call, request.range?.prefix);
+  try {
+    const counted = await countKeys(handle, request, () => call);
+    if (counted !== undefined) return counted;
+    let total = 0;
+    for await (const { length } of readPages(handle, request, call)) total += length;
+    return total;
+  } finally {
+    void handle.release();
+  }
+}
+
+/** A node that ignores `countOnly` sends the keys, so those count too. */
+async function countScanned(
+  view: View,
+  request: ScanRequest,
+  options: CallOptions,
+): Promise<number> {
   let total = 0;
   const add = (keys: number): void => void (total += keys);
-  if (request.range === undefined) view.caller.checkCallable(options);
-  else for await (const { length } of view.scanner.pages(request, options, add)) add(length);
+  const pages = view.scanner.pages({ ...request, countOnly: true }, options, add);
+  for await (const { length } of pages) add(length);
   return total;
 }
 

@@ -28,7 +28,7 @@ import { type SnapshotHandle, SnapshotLease } from "./snapshot-lease.js";
 interface Target {
   readonly name: string;
   readonly keyspace: string;
-  readonly onlyPrefix: string | undefined;
+  readonly onlyPrefix: Uint8Array | undefined;
 }
 
 interface Waiter {
@@ -61,9 +61,10 @@ export class SnapshotOpener {
   async open(
     keyspace: string,
     options: CallOptions | undefined,
-    onlyPrefix?: string,
+    onlyPrefix?: Uint8Array,
   ): Promise<SnapshotHandle> {
-    const target: Target = { name: JSON.stringify([keyspace, onlyPrefix]), keyspace, onlyPrefix };
+    const name = JSON.stringify([keyspace, onlyPrefix?.join()]);
+    const target: Target = { name, keyspace, onlyPrefix };
     if ((this.#opening.get(target.name) ?? 0) < OPENS_AT_ONCE)
       return (await this.#send(target, options)).newHandle();
     const caller = this.#caller;
@@ -103,7 +104,7 @@ export class SnapshotOpener {
       const request = {
         forBackup: false,
         keyspace: keyspace || undefined,
-        ...(onlyPrefix !== undefined && { onlyPrefix: new TextEncoder().encode(onlyPrefix) }),
+        ...(onlyPrefix !== undefined && { onlyPrefix }),
       };
       // The options may inherit their fields, which a spread would lose.
       const { timeoutMs, signal } = options ?? {};

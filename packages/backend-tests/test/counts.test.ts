@@ -1,0 +1,74 @@
+/** A cluster's counts show one instant without any option. */
+import { TitanClient } from "@titan/client";
+import { openQueue } from "@titan/collections/queue";
+import { TestCluster } from "@titan/node/testing";
+import { beforeAll, expect, test } from "vitest";
+
+const timeoutMs = 120_000;
+let db: TitanClient;
+
+beforeAll(async () => {
+  const cluster = await TestCluster.start({ nodes: 1, shards: 4, waitTimeoutMs: timeoutMs });
+  db = new TitanClient({ endpoints: [cluster.endpoint("n1")], timeoutMs });
+  return () => db.close().then(() => cluster.shutdown());
+}, timeoutMs);
+
+/** Returns the distinct results of `read`, while `change` is repeated. */
+async function seenDuring(
+  change: (round: number) => Promise<unknown>,
+  read: () => Promise<number>,
+) {
+  const [seen, reading] = [new Set<number>(), new AbortController()];
+  let rounds = 0;
+  const writer = (async () => {
+    while (!reading.signal.aborted && rounds < 100_000) await change(rounds++);
+  })();
+  try {
+    for (let reads = 0; reads < 40 || (rounds < 3 && reads < 100_000); reads++)
+      seen.add(await read());
+  } finally {
+    reading.abort();
+    await writer;
+  }
+  return [...seen];
+}
+
+test("keys that a batch moves are counted once", { timeout: timeoutMs }, async () => {
+  const keysOf = (round: number) =>
+    Array.from({ length: 8 }, (_, at) => `moved/${round % 2}/${round}/${at}`);
+  await db.putMany(keysOf(0).map((key) => [key, ""]));
+  const move = (round: number) =>
+    db.batch([
+      ...keysOf(round).map((key) => ({ type: "delete", key }) as const),
+      ...keysOf(round + 1).map((key) => ({ type: "put", key, value: "" }) as const),
+    ]);
+  expect(await seenDuring(move, () => db.count({ prefix: "moved/", pageSize: 1 }))).toEqual([8]);
+});
+
+test("a job that dies and is retried is in one figure of stats()", {
+  timeout: timeoutMs,
+}, async () => {
+  const queue = await openQueue(db, "failing", { backoffMs: [] });
+  // The dead letters fill several pages.
+  await Promise.all(Array.from({ length: 1_500 }, (_, job) => queue.add(job)));
+  const stop = new AbortController();
+  const fail = () => Promise.reject(new Error("failed"));
+  const worker = queue.work(fail, { signal: stop.signal, concurrency: 256, onError: () => {} });
+  const total = async () => {
+    const { due, delayedOrRunning, dead } = await queue.stats();
+    return due + delayedOrRunning + dead;
+  };
+  try {
+    expect(await seenDuring(() => queue.retryAll(), total)).toEqual([1_500]);
+  } finally {
+    stop.abort();
+    await worker;
+  }
+});
+
+test("a quorum keyspace, which has no snapshots, is counted too", async () => {
+  await db.admin.createKeyspace("carts", { quorum: true });
+  const carts = db.view({ keyspace: "carts" });
+  await carts.putMany(["a", "b"].map((key) => [key, ""]));
+  expect(await carts.count()).toBe(2);
+});
