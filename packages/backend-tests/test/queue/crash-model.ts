@@ -36,6 +36,8 @@ const KEYED_KINDS = ["cancelled", "replaces", "cancels itself", "adds a successo
 const SCHEDULED: Job = { number: -1, kind: "plain" };
 const REPLACED: Job = { number: -2, kind: "plain" };
 const CANCELLED = "cancelled";
+/** The record of a job that was cancelled during an attempt. If that fails, the job just ends. */
+const CANCELLED_LATE = "cancelled late";
 const OPTIONS = { leaseMs: 300, backoffMs: [5, 20, 0] };
 const KILLED = Object.assign(new Error("the worker was killed"), { code: "CLIENT_CLOSED" });
 
@@ -128,7 +130,9 @@ export class CrashModel {
     this.#acknowledged.add(job.number);
     if (job.kind !== "cancelled") return;
     await db.transaction(async (tx) => {
+      const started = await tx.view({ values: "bytes" }).get(`q~queue{q}#run#${record}`);
       if (await queue.in(tx).cancel(record)) tx.put(record, CANCELLED);
+      else if (started !== undefined) tx.put(record, CANCELLED_LATE);
     });
   }
 
@@ -209,7 +213,7 @@ export class CrashModel {
         assert.ok(isStopped, `no cancelled job is retried: ${number}`);
       } else if (record === undefined && !this.#acknowledged.has(number)) {
         assert.ok(attempts.length + dead.length === 0, `no job runs after a rollback: ${number}`);
-      } else {
+      } else if (record !== CANCELLED_LATE) {
         assert.ok(this.#succeeded.has(number) || dead.length > 0, `no job is lost: ${number}`);
       }
       assert.ok(!this.#startedIds.has(record), `no replaced job starts: ${number}`);
