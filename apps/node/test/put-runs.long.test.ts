@@ -64,7 +64,7 @@ test.each([
   await using client = await connect(cluster);
   for (const prefix of ["a", "b"]) {
     await expect(client.putMany(entriesOf(keysOf(prefix)))).rejects.toMatchObject({ reason });
-    expect(await client.count({ prefix })).toBe(10);
+    expect(await client.count({ prefix, consistent: false })).toBe(10);
   }
   expect(runs).toHaveBeenCalledTimes(2);
 });

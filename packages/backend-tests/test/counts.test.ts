@@ -24,8 +24,10 @@ async function seenDuring(
     while (!reading.signal.aborted && rounds < 100_000) await change(rounds++);
   })();
   try {
-    for (let reads = 0; reads < 40 || (rounds < 3 && reads < 100_000); reads++)
+    for (let reads = 1; reads < 100_000; reads++) {
       seen.add(await read());
+      if (reads >= 40 && rounds >= 3) break;
+    }
   } finally {
     reading.abort();
     await writer;

@@ -178,13 +178,13 @@ export class TransactionRunner {
     }
   }
 
-  #checkCall(callback: unknown, options: TransactionOptions): void {
+  #checkCall(callback: unknown, options: RunOptions): void {
     if (typeof callback !== "function") {
       throw new TypeError("transaction() requires a function: async (tx) => result");
     }
     const { independent = false } = options;
     if (typeof independent !== "boolean") throw new TypeError("independent must be true or false");
-    if (!independent || PLAIN_READ in options) this.refuseInLiveFunction();
+    if (!independent || options[PLAIN_READ] === true) this.refuseInLiveFunction();
     if (!independent && isInsideCallback(this.#writers.owner)) {
       const message =
         "transactions cannot be nested; pass tx to the inner function, " +
