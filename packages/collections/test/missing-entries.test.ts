@@ -55,44 +55,6 @@ describe.each(["store", "test server"])("on the %s", (backend) => {
     expect(await declared.by.city.deleteMany({ ...IN_BERN, gt: null })).toBe(1);
   });
 
-  test("a deletion takes a record that the index used to omit only if the program says so", async () => {
-    const { db } = await openStore(backend);
-    await storeOld(db, [
-      ...USERS,
-      { id: 5, city: "Oslo", age: 20 },
-      { id: 6, city: "Bern", age: 9 },
-    ]);
-    const { city } = (await open(db)).by;
-    await expect(city.deleteMany(IN_BERN)).rejects.toMatchObject({
-      code: "COLLECTION_DEFINITION_CHANGED",
-      message: expect.stringMatching(/record 2 of c.*includeMissing: true/),
-    });
-    expect(await ids(city.list(IN_BERN))).toEqual([2, 3, 6, 1]);
-
-    expect(await city.deleteMany({ prefix: ["Oslo"] })).toBe(1);
-    expect(await city.deleteMany({ ...IN_BERN, lt: 18 })).toBe(1);
-    expect(await city.deleteMany({ ...IN_BERN, filter: ({ age }) => age === 36 })).toBe(1);
-    const declared = await open(db, { includeMissing: true });
-    expect(await declared.by.city.deleteMany(IN_BERN)).toBe(2);
-  });
-
-  test("a deletion of several steps also stops at a record that the index used to omit", async () => {
-    const { db } = await openStore(backend);
-    const complete = Array.from({ length: 600 }, (_, at) => ({
-      id: 10 + at,
-      city: "Aarau",
-      age: 1,
-    }));
-    await storeOld(db, [...USERS, ...complete]);
-    const { city } = (await open(db)).by;
-    await expect(city.deleteMany({ lt: "M" })).rejects.toMatchObject({
-      code: "COLLECTION_PARTLY_WRITTEN",
-      message: expect.stringMatching(/includeMissing: true.*Then repeat the call/),
-      cause: { code: "COLLECTION_DEFINITION_CHANGED" },
-    });
-    expect(await ids(city.list(IN_BERN))).toEqual([2, 3, 1]);
-  });
-
   test("opening adds the missing entries, which never collide in a unique index", async () => {
     const { db } = await openStore(backend);
     const old = await storeOld(db, USERS, { unique: true });

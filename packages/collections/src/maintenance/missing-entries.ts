@@ -69,8 +69,7 @@ function withState(
   state: StoredIndex["state"],
 ): StoredDefinition {
   const indexes = old.indexes.map(
-    (one): StoredIndex =>
-      one.id === id ? { ...one, includeMissing: true, gainedMissing: true, state } : one,
+    (one): StoredIndex => (one.id === id ? { ...one, includeMissing: true, state } : one),
   );
   return { ...old, indexes };
 }

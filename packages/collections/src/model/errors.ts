@@ -11,7 +11,7 @@ export type CollectionErrorCode =
   | "COLLECTION_KEY_CHANGED"
   /** The cursor is damaged, or belongs to another query. */
   | "COLLECTION_WRONG_CURSOR"
-  /** The stored primary key or index has other fields than the program's, the program lacks a migration or lists them differently, a deletion needs `includeMissing` to be declared, or the collection is gone. */
+  /** The stored primary key or index has other fields than the program's, the program lacks a migration or lists them differently, or the collection is gone. */
   | "COLLECTION_DEFINITION_CHANGED"
   /** The index is still being built or migrated, has been dropped, or lacks records that this reader cannot migrate. */
   | "COLLECTION_INDEX_NOT_READY"
