@@ -95,7 +95,7 @@ test("the audit finds a modified replica, and replaces it with the majority's da
   }
 });
 
-test("a node replaces no kept replica, and with three takes the shard only after one is deleted", async () => {
+test("a divergent replica replaces none that the node has kept", async () => {
   await using cluster = await TestCluster.start({
     shards: 1,
     storage: "temporary",
@@ -115,19 +115,12 @@ test("a node replaces no kept replica, and with three takes the shard only after
 
   await cluster.start(victim);
   const client = cluster.client(leader);
-  await cluster.until("doctor names the way out", async () => {
+  await cluster.until("doctor names all three", async () => {
     const { findings } = diagnose([{ kind: "status", status: await client.status() }]);
-    return findings.some(({ meaning }) => meaning.includes("delete one of them"));
+    const all = "shards/0.divergent, shards/0.divergent.2, shards/0.divergent.3";
+    return findings.some(({ meaning }) => meaning.includes(all));
   });
-  expect((await readdir(shards)).sort()).toEqual(["0.divergent", "0.divergent.2", "0.divergent.3"]);
   expect(await readdir(join(shards, "0.divergent"))).toEqual(["earlier"]);
   expect(await readdir(join(shards, "0.divergent.2"))).toEqual(["earlier"]);
-  await client.put("k", "later");
-
-  await rm(join(shards, "0.divergent"), { recursive: true });
-  await cluster.until("the node has a replica again", async () =>
-    (await readdir(shards)).includes("0"),
-  );
-  await cluster.settled();
-  expect(await cluster.client(victim).get("k")).toBe("later");
+  expect(await readdir(join(shards, "0.divergent.3"))).toContain("current");
 }, 60_000);

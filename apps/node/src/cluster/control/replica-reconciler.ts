@@ -12,7 +12,6 @@ import { KeyTurns } from "@titan/kv-common";
 import { backoffMs, equalJitterMs, type Random } from "@titan/platform";
 import { type ClusterMap, holdersOf } from "../../model/map/cluster-map.js";
 import type { OpenShardReplica } from "../../shard/running-replica.js";
-import { checkRoomToKeep } from "../../shard/store/shard-directory.js";
 import type { StoreFailure } from "./store-failure.js";
 import type { WorkerDeps } from "./worker-deps.js";
 
@@ -73,8 +72,6 @@ export class ReplicaReconciler {
   readonly #queues: KeyTurns;
   #queued = 0;
   #divergent: readonly string[] = [];
-  /** Resolves once `#divergent` has what the start or the last removal has left on disk. */
-  #listing: Promise<void> | undefined;
   #endListening: () => void = () => undefined;
   #isStopped = false;
   #stopsInARow = 0;
@@ -91,7 +88,7 @@ export class ReplicaReconciler {
     for (const shard of present) this.#leftOver.add(shard);
     this.#endListening = this.#deps.map.onChange((map) => this.#reconcileAll(map));
     this.#reconcileAll(this.#deps.map.current);
-    this.#listing = this.#findDivergent();
+    void this.#findDivergent();
   }
 
   /** The replica of a shard, if it is open here. */
@@ -251,13 +248,9 @@ export class ReplicaReconciler {
       const isFounder = origin
         ? await clones.claim(shard)
         : replicas.includes(self) && founders.includes(self);
-      const replica = await this.#inQueue(async () => {
-        if (!isFounder && !this.#leftOver.has(shard)) {
-          await this.#listing;
-          checkRoomToKeep(this.keptDivergent(), shard);
-        }
-        return this.#isStopped ? undefined : open(shard, isFounder ? founders : undefined);
-      });
+      const replica = await this.#inQueue(async () =>
+        this.#isStopped ? undefined : open(shard, isFounder ? founders : undefined),
+      );
       if (replica === undefined) return false;
       slot.replica = replica;
       slot.failures = 0;
@@ -281,7 +274,7 @@ export class ReplicaReconciler {
     const { replica } = slot;
     slot.replica = undefined;
     await replica.destroy();
-    this.#listing = this.#findDivergent();
+    void this.#findDivergent();
     this.#leftOver.delete(shard);
     logger.info({ shard }, "removed a replica that moved to another node");
     return true;

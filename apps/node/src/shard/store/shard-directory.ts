@@ -6,7 +6,6 @@
 
 import { crc32 } from "node:zlib";
 import { type FileSystem, readSmallFile, syncNames, unlinkIfPresent } from "@titan/platform";
-import { NodeError } from "../../model/node-error.js";
 import { DamagedDirectory, synced } from "./store-errors.js";
 
 const CURRENT = "current";
@@ -15,8 +14,6 @@ const HISTORY = "history";
 export const JOURNALS = ["journal.old", "journal"] as const;
 const CLONE_NOTE = "clone";
 const DIVERGENT = "divergent";
-/** The suffixes of the directories in which a node keeps the divergent replicas of one shard. */
-const KEPT_SUFFIXES = [".divergent", ".divergent.2", ".divergent.3"];
 const MAX_NOTE_BYTES = 256;
 const STORE = /^store-([1-9][0-9]*)$/u;
 const CRC_BYTES = 4;
@@ -179,35 +176,21 @@ export async function removeShardDirectory(fileSystem: FileSystem, path: string)
   await removeTree(fileSystem, path);
 }
 
-/** Each kept replica may have the only copy of a write, so none is replaced. */
-async function unusedDivergentPath(fileSystem: FileSystem, path: string): Promise<string> {
-  for (const suffix of KEPT_SUFFIXES) {
-    if ((await fileSystem.stat(path + suffix)) === undefined) return path + suffix;
-  }
-  throw noRoomToKeep(path);
-}
-
 /**
- * Refuses a new replica that the node could not keep if it diverged.
- * @param kept the result of {@link listDivergent}
- * @throws NodeError `NODE_DATA_DAMAGED`
+ * Each kept replica may have the only copy of a write, so none is replaced. The disk bounds their
+ * number, since a node that is short of space gets no further replicas.
  */
-export function checkRoomToKeep(kept: readonly string[], shard: number): void {
-  if (KEPT_SUFFIXES.every((suffix) => kept.includes(shard + suffix)))
-    throw noRoomToKeep(`shards/${shard}`);
-}
-
-function noRoomToKeep(path: string): NodeError {
-  return new NodeError(
-    "NODE_DATA_DAMAGED",
-    `${KEPT_SUFFIXES.length} divergent replicas of this shard are kept in ${path}.divergent*: check the disk, and delete one of them to let this node take the shard again`,
-  );
+async function unusedDivergentPath(fileSystem: FileSystem, path: string): Promise<string> {
+  let kept = `${path}.${DIVERGENT}`;
+  for (let count = 2; (await fileSystem.stat(kept)) !== undefined; count += 1)
+    kept = `${path}.${DIVERGENT}.${count}`;
+  return kept;
 }
 
 /** The names of the directories in which {@link removeShardDirectory} has kept replicas. */
 export async function listDivergent(fileSystem: FileSystem, shardsPath: string): Promise<string[]> {
   const names = await fileSystem.list(shardsPath);
-  return names.filter((name) => /^\d+\.divergent(?:\.\d)?$/u.test(name)).toSorted();
+  return names.filter((name) => /^\d+\.divergent(?:\.\d+)?$/u.test(name)).toSorted();
 }
 
 export async function removeTree(fileSystem: FileSystem, path: string): Promise<void> {
