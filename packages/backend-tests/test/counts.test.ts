@@ -74,3 +74,23 @@ test("a quorum keyspace, which has no snapshots, is counted too", async () => {
   await carts.putMany(["a", "b"].map((key) => [key, ""]));
   expect(await carts.count()).toBe(2);
 });
+
+test("a burst of counts beside writes waits for snapshots", { timeout: timeoutMs }, async () => {
+  await db.put("burst/7/a", "");
+  const counts = Promise.all(
+    Array.from({ length: 5_000 }, (_, at) => db.count({ prefix: `burst/${at}/` })),
+  );
+  for (let round = 0; round < 100; round++) await db.put("other", String(round));
+  expect((await counts).flatMap((count, at) => (count > 0 ? [[at, count]] : []))).toEqual([[7, 1]]);
+});
+
+test("ranges within a hash tag, and bounds that are not text, are counted", async () => {
+  const bytes = (...tail: number[]) => Uint8Array.of(...Buffer.from("{t}"), ...tail);
+  await db.putMany(
+    [bytes(49), bytes(53), bytes(0xc3, 0xa4), bytes(0xff, 1)].map((key) => [key, ""]),
+  );
+  expect(await db.count({ gte: "{t}1", lt: "{t}9" })).toBe(2);
+  expect(await db.count({ prefix: bytes(0xc3) })).toBe(1);
+  expect(await db.count({ gt: bytes(0xff), lte: bytes(0xff, 1) })).toBe(1);
+  expect(await db.transaction(() => db.count({ prefix: "{t}", limit: 3 }))).toBe(3);
+});

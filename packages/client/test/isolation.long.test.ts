@@ -65,9 +65,10 @@ type Db = Awaited<ReturnType<typeof connect>>["noisy"];
 
 const CALLS = Object.entries<(db: Db, key: string) => Promise<unknown>>({
   get: (db, key) => db.get(key),
-  count: (db) => db.count(),
+  "count of a scan": (db) => db.count({ consistent: false }),
   transaction: (db, key) => db.transaction(async (tx) => tx.put(key, `${await tx.get(key)}`)),
   "read-only transaction": (db, key) => db.transaction((tx) => tx.get(key), { readOnly: true }),
+  count: (db) => db.count(),
 });
 
 test.each(CALLS)(

@@ -248,9 +248,8 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   values(options?: WithQuorum<RangeOptions>): AsyncIterableIterator<V>;
 
   /**
-   * The number of keys in a range, up to `limit`, at one instant. The nodes count a snapshot in steps,
-   * each with its own deadline. With `consistent: false`, a weaker read or a quorum keyspace, they
-   * count what a scan would return.
+   * The number of keys in a range, up to `limit`, at one instant. With `consistent: false`, a weaker
+   * read or a quorum keyspace, the nodes count what a scan would return, with a deadline for each step.
    * @example const waiting = await client.count({ prefix: "jobs/" });
    */
   count(options?: CountOptions): Promise<number>;

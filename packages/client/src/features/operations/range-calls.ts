@@ -9,9 +9,9 @@ import { BOUNDS, type Key, NO_BYTES, toKeyRange } from "../../model/keys.js";
 import { freshness } from "../../model/messages.js";
 import { CALL_OPTIONS, checkFlag, checkOptional } from "../../model/options.js";
 import { QUORUM_OPTIONS, readQuorum, writeQuorum } from "../../model/quorum-options.js";
-import type { CallOptions, QuorumOptions, ReadOptions, WithQuorum } from "../../model/requests.js";
-import { countKeys, readPages } from "../snapshot/snapshot-reads.js";
+import type { QuorumOptions, ReadOptions, WithQuorum } from "../../model/requests.js";
 import type { View } from "../view/view.js";
+import { countInSnapshot } from "./count-in-snapshot.js";
 import { isWeakRead } from "./get-many.js";
 import { type Page, PageRows } from "./page-rows.js";
 
@@ -65,9 +65,6 @@ const DELETE_RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = {
   ...QUORUM_OPTIONS,
 };
 
-/** A count starts again if the replicas that hold its snapshot have restarted or moved. */
-const SNAPSHOT_ATTEMPTS = 3;
-
 /** A view of the client, or a snapshot. */
 export interface RangeSource {
   readonly keyspace: string;
@@ -94,7 +91,9 @@ function toRequest(
 ): ScanRequest {
   const { reverse = false, limit, keysOnly = false, pageSize } = options;
   if (![undefined, null, false].includes(options.consistent))
-    throw new TypeError("consistent can only be false; to read one instant, scan a snapshot()");
+    throw new TypeError(
+      "consistent can only be false; a count reads one instant by default, and a scan does in a snapshot()",
+    );
   return {
     range: toKeyRange(options),
     keyspace: view.keyspace,
@@ -152,52 +151,21 @@ function toScanOptions(
 export async function count(view: View, given?: CountOptions): Promise<number> {
   checkOptions(given, COUNT_OPTIONS, "count()");
   const options = toScanOptions(given, true);
-  const request = { ...toRequest(view, options), reverse: false };
-  if (request.range === undefined) {
-    view.caller.checkCallable(options);
-    return 0;
-  }
-  if (options.consistent === false || isWeakRead(options))
-    return countScanned(view, request, options);
-  const call = { timeoutMs: options.timeoutMs, signal: options.signal };
-  for (let attempt = 1; ; attempt++) {
+  const request = { ...toRequest(view, options), reverse: false, countOnly: true };
+  const { range, limit } = request;
+  view.caller.checkCallable(options);
+  if (range === undefined) return 0;
+  if (options.consistent !== false && !isWeakRead(options)) {
     try {
-      return await countInSnapshot(view, request, call);
+      return await countInSnapshot(view, range, limit, options);
     } catch (error) {
-      if (!isClientError(error)) throw error;
-      if (error.reason === "NEEDS_CONSENSUS") return countScanned(view, request, options);
-      if (error.metadata["snapshot"] !== "lost" || attempt === SNAPSHOT_ATTEMPTS) throw error;
+      if (!isClientError(error) || error.reason !== "NEEDS_CONSENSUS") throw error;
     }
   }
-}
-
-async function countInSnapshot(
-  view: View,
-  request: ScanRequest,
-  call: CallOptions,
-): Promise<number> {
-  const handle = await view.snapshots.open(view.keyspace, call, request.range?.prefix);
-  try {
-    const counted = await countKeys(handle, request, () => call);
-    if (counted !== undefined) return counted;
-    let total = 0;
-    for await (const { length } of readPages(handle, request, call)) total += length;
-    return total;
-  } finally {
-    void handle.release();
-  }
-}
-
-/** A node that ignores `countOnly` sends the keys, so those count too. */
-async function countScanned(
-  view: View,
-  request: ScanRequest,
-  options: CallOptions,
-): Promise<number> {
+  // A node that ignores `countOnly` sends the keys, so those count too.
   let total = 0;
   const add = (keys: number): void => void (total += keys);
-  const pages = view.scanner.pages({ ...request, countOnly: true }, options, add);
-  for await (const { length } of pages) add(length);
+  for await (const { length } of view.scanner.pages(request, options, add)) add(length);
   return total;
 }
 

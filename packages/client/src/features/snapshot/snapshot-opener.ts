@@ -28,7 +28,7 @@ import { type SnapshotHandle, SnapshotLease } from "./snapshot-lease.js";
 interface Target {
   readonly name: string;
   readonly keyspace: string;
-  readonly onlyPrefix: Uint8Array | undefined;
+  readonly onlyPrefix: string | undefined;
 }
 
 interface Waiter {
@@ -61,10 +61,9 @@ export class SnapshotOpener {
   async open(
     keyspace: string,
     options: CallOptions | undefined,
-    onlyPrefix?: Uint8Array,
+    onlyPrefix?: string,
   ): Promise<SnapshotHandle> {
-    const name = JSON.stringify([keyspace, onlyPrefix?.join()]);
-    const target: Target = { name, keyspace, onlyPrefix };
+    const target: Target = { name: JSON.stringify([keyspace, onlyPrefix]), keyspace, onlyPrefix };
     if ((this.#opening.get(target.name) ?? 0) < OPENS_AT_ONCE)
       return (await this.#send(target, options)).newHandle();
     const caller = this.#caller;
@@ -104,7 +103,7 @@ export class SnapshotOpener {
       const request = {
         forBackup: false,
         keyspace: keyspace || undefined,
-        ...(onlyPrefix !== undefined && { onlyPrefix }),
+        ...(onlyPrefix !== undefined && { onlyPrefix: new TextEncoder().encode(onlyPrefix) }),
       };
       // The options may inherit their fields, which a spread would lose.
       const { timeoutMs, signal } = options ?? {};

@@ -5,7 +5,6 @@ import type { GetResponse, KeyValue, ScanRequest } from "@titan/proto";
 import { forMany } from "../../call/many.js";
 import { nothing, wholeMs } from "../../model/call-scope.js";
 import { isClientError, notApplied } from "../../model/errors.js";
-import { NO_BYTES } from "../../model/keys.js";
 import type { CallOptions } from "../../model/requests.js";
 import type { SnapshotHandle } from "./snapshot-lease.js";
 
@@ -23,9 +22,6 @@ const KEY_ERRORS: ReadonlySet<string> = new Set([
   "CLIENT_PERMISSION_DENIED",
   "CLIENT_DATA_LOSS",
 ]);
-
-/** A node that cannot count or fetch answers with this page instead. */
-export const SMALLEST_PAGE = { reverse: false, pageSize: 1, keysOnly: true, cursor: NO_BYTES };
 
 interface Batch {
   readonly keyspace: string;
@@ -111,24 +107,6 @@ function firstKeys(keys: readonly Uint8Array[], from: number): Uint8Array[] {
   let bytes = 0;
   const last = some.findIndex(({ length }) => (bytes += length) >= KEY_BYTES_PER_CALL);
   return last < 0 ? some : some.slice(0, last + 1);
-}
-
-/**
- * Lets the nodes count the keys of a range, in steps.
- * @param boundsOfStep gives the deadline and signal of each step
- * @returns undefined if a node cannot count
- */
-export async function countKeys(
-  handle: SnapshotHandle,
-  { keyspace, range, limit }: Pick<ScanRequest, "keyspace" | "range" | "limit">,
-  boundsOfStep: () => PartOptions,
-): Promise<number | undefined> {
-  for (let cursor: Uint8Array = NO_BYTES; ;) {
-    const request = { ...SMALLEST_PAGE, keyspace, range, count: { limit, cursor } };
-    const { counted } = await handle.read("scanSnapshot", request, boundsOfStep());
-    if (counted === undefined || counted.cursor.length === 0) return counted?.keys;
-    cursor = counted.cursor;
-  }
 }
 
 /** Yields the pages of a range. A scan that has gone beyond its first page reads one ahead. */
