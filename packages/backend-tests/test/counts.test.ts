@@ -1,8 +1,9 @@
 /** A cluster's counts show one instant without any option. */
 import { TitanClient } from "@titan/client";
+import { TitanClient as FetchClient } from "@titan/client/fetch";
 import { openQueue } from "@titan/collections/queue";
 import { TestCluster } from "@titan/node/testing";
-import { beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
 
 const timeoutMs = 120_000;
 let db: TitanClient;
@@ -93,4 +94,18 @@ test("ranges within a hash tag, and bounds that are not text, are counted", asyn
   expect(await db.count({ prefix: bytes(0xc3) })).toBe(1);
   expect(await db.count({ gt: bytes(0xff), lte: bytes(0xff, 1) })).toBe(1);
   expect(await db.transaction(() => db.count({ prefix: "{t}", limit: 3 }))).toBe(3);
+});
+
+test("in an edge runtime, a count ends only after it has released its snapshot", async () => {
+  await using cluster = await TestCluster.start({ nodes: 1, apiAddr: "127.0.0.1:0" });
+  vi.stubGlobal("EdgeRuntime", "edge-runtime");
+  onTestFinished(() => void vi.unstubAllGlobals());
+  const answered: string[] = [];
+  await using edge = new FetchClient({
+    url: `http://${cluster.node("n1").apiAddress}`,
+    timeoutMs,
+    fetch: (url, init) => fetch(url, init).finally(() => answered.push(String(url))),
+  });
+  expect(await edge.count()).toBe(0);
+  expect(answered.join()).toContain("ReleaseSnapshot");
 });

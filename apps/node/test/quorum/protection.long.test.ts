@@ -133,6 +133,7 @@ test("a node that reboots alone uses its saved access rules only where that is a
   expect((await edge(tokens.lasting).keys({ prefix: "shop/", limit: 1 }).next()).value).toBe(
     "shop/alone",
   );
+  expect(await edge(tokens.lasting).count({ prefix: "shop/alone" })).toBe(1);
   const refused = [
     edge(tokens.lasting).get("staff/1"),
     edge(tokens.revoked).get("shop/hinted"),

@@ -76,7 +76,10 @@ export class Transactions {
     const run = (): Promise<T> => {
       if (options?.readOnly === true) {
         const backend = new ClusterSnapshotBackend(this.#snapshots, keyspace);
-        return this.#runner.runReadOnly(backend, coding, callback, options);
+        const result = this.#runner.runReadOnly(backend, coding, callback, options);
+        // An edge runtime cancels what is in flight when its request ends, which would leave the
+        // snapshot open until its lease expires.
+        return caller.options.isolatesCalls ? result.finally(() => backend.released) : result;
       }
       const timeoutMs = options?.timeoutMs ?? caller.options.timeoutMs;
       const backend = new ClusterBackend(this.#deps, keyspace, timeoutMs);

@@ -32,15 +32,18 @@ export const RANGES: readonly Behaviour[] = [
       await client.putMany(
         Array.from({ length: 50 }, (_, at) => [`${prefix}${10 + at}`, "v"] as const),
       );
+      const inSteps = { prefix, consistent: false } as const;
       return [
         await client.count({ prefix }),
-        await client.count({ prefix, pageSize: 1 }),
-        await client.count({ prefix, gt: `${prefix}19`, lte: `${prefix}45`, pageSize: 1 }),
-        await client.count({ prefix, limit: 7, pageSize: 3, reverse: true }),
+        await client.count({ prefix, gt: `${prefix}19`, lte: `${prefix}45` }),
+        await client.count({ prefix, limit: 7, reverse: true }),
+        await client.count({ ...inSteps, pageSize: 1 }),
+        await client.count({ ...inSteps, gt: `${prefix}19`, lte: `${prefix}45`, pageSize: 1 }),
+        await client.count({ ...inSteps, limit: 7, pageSize: 3, reverse: true }),
         await client.count({ prefix: `${prefix}nothing` }),
       ];
     },
-    gives: [50, 50, 26, 7, 0],
+    gives: [50, 26, 7, 50, 26, 7, 0],
   },
   {
     title: "bounds, prefix, direction and limit say which",
