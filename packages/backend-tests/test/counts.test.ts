@@ -104,7 +104,7 @@ test("in an edge runtime, a count ends only after it has released its snapshot",
   await using edge = new FetchClient({
     url: `http://${cluster.node("n1").apiAddress}`,
     timeoutMs,
-    fetch: (url, init) => fetch(url, init).finally(() => answered.push(String(url))),
+    fetch: (url, init) => fetch(url, init).finally(() => answered.push(url)),
   });
   expect(await edge.count()).toBe(0);
   expect(answered.join()).toContain("ReleaseSnapshot");
