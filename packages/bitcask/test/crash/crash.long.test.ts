@@ -76,8 +76,8 @@ async function exploreRandom(
   const record = () => recordRun(randomWorkload(random.fork(), steps), options, seed);
   let run = await record();
   if (index === "disk") {
-    for (let retry = 0; retry < 20 && run.indexWork.compactions === 0; retry++)
-      run = await record();
+    const lacksWork = () => run.indexWork.flushes === 0 || run.indexWork.compactions === 0;
+    for (let retry = 0; retry < 20 && lacksWork(); retry++) run = await record();
     run.indexWork.assertAtLeast(1);
   }
   const explorer = new Explorer(options, bounds, random.fork());
