@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { decodeManifest, encodeManifest } from "../../src/files/format/manifest.js";
+import { sealHeader } from "../../src/files/format/file-header.js";
 import { FrozenTables } from "../../src/index/tables/frozen-tables.js";
 import { Bitcask, repair } from "../../src/index.js";
 import { type InternalOptions, withInternalOptions } from "../../src/model/options.js";
@@ -270,34 +270,39 @@ test.each([
   expect(await scannedAfterKill(fixture, db)).toBe(scanned);
 });
 
-test.each(["this", "an earlier"])(
-  "an image that an interrupted repair by %s release leaves behind is not used",
-  async (release) => {
-    const options = { ...OPTIONS, autoMerge: false, dataFileMaxBytes: 1024 };
-    const { fixture, db } = await saved(options);
-    await db.put("k0", "damaged");
-    for (let at = 0; at < 100; at++) await db.put("other", "1");
-    await pass(fixture);
+test("an image that an interrupted repair leaves behind is not used", async () => {
+  const options = { ...OPTIONS, autoMerge: false, dataFileMaxBytes: 1024 };
+  const { fixture, db } = await saved(options);
+  await db.put("k0", "damaged");
+  for (let at = 0; at < 100; at++) await db.put("other", "1");
+  await pass(fixture);
+  fixture.kill();
+  const image = await fixture.read(IMAGE);
+  for (const name of fixture.names().filter((name) => name.endsWith(".data"))) {
+    const bytes = await fixture.read(name);
+    const at = bytes.indexOf("damaged");
+    if (at >= 0) await fixture.write(name, bytes.fill(0, at, at + 7));
+  }
+  const { fileSystem, clock, machine } = fixture;
+  await repair(DIRECTORY, { ports: { fileSystem, clock, processes: machine.start(99) } });
+  const repaired = await fixture.open({ ...options, readOnly: true });
+  await fixture.write(IMAGE, image);
+  assert.deepEqual(rowsOf(await fixture.open(options)), rowsOf(repaired));
+});
+
+test.each([3, 4])(
+  "an image of version %i is not used, since it may have lost keys",
+  async (version) => {
+    const { fixture, db } = await saved(OPTIONS);
+    const rows = rowsOf(db);
     fixture.kill();
     const image = await fixture.read(IMAGE);
-    const manifest = async () => decodeManifest(await fixture.read("manifest"), "manifest");
-    const { imageCrc, nextImageCrc } = await manifest();
-    for (const name of fixture.names().filter((name) => name.endsWith(".data"))) {
-      const bytes = await fixture.read(name);
-      const at = bytes.indexOf("damaged");
-      if (at >= 0) await fixture.write(name, bytes.fill(0, at, at + 7));
-    }
-    const { fileSystem, clock, machine } = fixture;
-    await repair(DIRECTORY, { ports: { fileSystem, clock, processes: machine.start(99) } });
-    const repaired = await fixture.open({ ...options, readOnly: true });
-    await fixture.write(IMAGE, image);
-    if (release === "an earlier") {
-      await fixture.write(
-        "manifest",
-        encodeManifest({ ...(await manifest()), imageCrc, nextImageCrc }),
-      );
-    }
-    assert.deepEqual(rowsOf(await fixture.open(options)), rowsOf(repaired));
+    await fixture.write(IMAGE, sealHeader(image, image.subarray(0, 8), version));
+    const reopened = await fixture.open(OPTIONS);
+    expect(reopened.stats().open.ignoredHints).toMatchObject([
+      { reason: "unsupported format version" },
+    ]);
+    assert.deepEqual(rowsOf(reopened), rows);
   },
 );
 

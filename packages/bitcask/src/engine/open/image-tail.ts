@@ -70,8 +70,6 @@ export function canReplay(imaged: readonly ImagedFile[], files: readonly DataFil
  */
 export class ImageTail extends RecordSink implements HintReceiver {
   recordCount = 0;
-  /** Whether keys were dropped because their files are gone. */
-  hasDropped = false;
   readonly #keydir: KeyIndex;
   readonly #corrections: readonly ExpiryCorrection[];
   /** The image reflects all writes up to this sequence number. */
@@ -129,9 +127,8 @@ export class ImageTail extends RecordSink implements HintReceiver {
   *finishing(): Generator<void> {
     yield* this.#drain(this.#deletions, this.#delete);
     // A key that still refers to a removed file had expired, or was dropped with its tombstone.
-    this.hasDropped = [...this.#removedIds].some((id) => this.#usage.get(id)?.liveBytes !== 0);
-    if (this.hasDropped && this.#keydir.image)
-      yield* this.#keydir.image.dropKeysIn(this.#removedIds);
+    const hasStaleKeys = [...this.#removedIds].some((id) => this.#usage.get(id)?.liveBytes !== 0);
+    if (hasStaleKeys && this.#keydir.image) yield* this.#keydir.image.dropKeysIn(this.#removedIds);
   }
 
   *#drain(

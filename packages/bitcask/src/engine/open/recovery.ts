@@ -213,7 +213,6 @@ export class Recovery {
       if (!isBitcaskError(error) || error.file !== path) throw error;
       return this.#ignoreHint(path, "a block could not be read a second time");
     }
-    if (tail.hasDropped && (await this.#mayPrecedeRepair(image))) return undefined;
     const replayedRecords = tail.recordCount;
     const bytes = limit.bytes - tailBytes(image.files, files);
     const room = { records: limit.records - replayedRecords, bytes };
@@ -222,19 +221,6 @@ export class Recovery {
     tail.hintEntriesLoaded += keys;
     const opened = { source: image, replayedRecords, room, minKeys: keys - limit.records };
     return { keydir, sink: tail, image: opened };
-  }
-
-  /**
-   * Whether the image may be older than a repair by an earlier release, which kept the image valid
-   * until its last step. Files removed by such a repair look as if they had been merged, but their
-   * keys may have older records that only a full load finds. Those releases saved images only on
-   * closing, so an image saved while the store was in use is suspect only if a `damaged-` folder
-   * exists.
-   */
-  async #mayPrecedeRepair({ header }: IndexImage): Promise<boolean> {
-    if (!header.isOnline) return true;
-    const names = await this.#fileSystem.list(this.#target.directory);
-    return names.some((name) => name.startsWith("damaged-"));
   }
 
   async #replay(tail: ImageTail, files: readonly DataFile[]): Promise<void> {

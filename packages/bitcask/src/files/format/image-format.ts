@@ -1,6 +1,6 @@
 /**
  * Encodes and decodes the header and the table of contents of an *image*, the saved copy of the
- * in-memory key index (the keydir). docs/formats/index-image.md describes format versions 3 and 4
+ * in-memory key index (the keydir). docs/formats/index-image.md describes format versions 5 and 6
  * byte by byte.
  */
 
@@ -11,9 +11,9 @@ import { readUint64, writeUint64 } from "./record-format.js";
 export const IMAGE_NAME = "keydir.image";
 export const IMAGE_HEADER_BYTES = 64;
 const MAGIC = Buffer.from("TITANBKI", "latin1");
-/** Version 2 is not read: its freed records kept their flags, and its expiries may be wrong. */
-const IMAGE_VERSION = 3;
-const ONLINE_IMAGE_VERSION = 4;
+/** Earlier versions are not read, since their tables may have lost keys. */
+const IMAGE_VERSION = 5;
+const ONLINE_IMAGE_VERSION = 6;
 /** Reads as another number on a machine with another byte order. */
 const WORD_ORDER = 0x0102_0304;
 const FILE_FIELDS = 6;

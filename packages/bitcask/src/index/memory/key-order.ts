@@ -179,8 +179,8 @@ export class KeyOrder {
     this.version++;
   }
 
+  /** The order must be settled. */
   save(image: TableWriter): void {
-    this.settle();
     image.number(this.#leaves.length);
     for (const [index, leaf] of this.#leaves.entries()) {
       image.number(leaf.count, leaf.sorted, leaf.dead);
