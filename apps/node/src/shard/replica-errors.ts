@@ -27,7 +27,7 @@ const MEANINGS: Readonly<Record<string, Meaning>> = {
   RAFT_HOST_OVERLOADED: OVERLOADED,
   RAFT_HOST_NO_SPACE: [
     "DISK_FULL",
-    "no space is left on the node's disk: free disk space; reads still work",
+    "no space is left on the node's disk: free disk space; reads that need no new snapshot still work",
   ],
   RAFT_HOST_SUPERSEDED: NOT_LEADER,
   RAFT_HOST_LOST_SIGHT: LOST_SIGHT,

@@ -30,7 +30,7 @@ const INDEX_DAMAGED: Meaning = ["NOT_SERVING", "a key index is damaged and is be
 const MEANINGS: Readonly<Record<string, Meaning>> = {
   BITCASK_DISK_FULL: [
     "DISK_FULL",
-    "no space is left on the node's disk: free disk space; reads still work",
+    "no space is left on the node's disk: free disk space; reads that need no new snapshot still work",
   ],
   BITCASK_OVERLOADED: [
     "OVERLOADED",

@@ -37,7 +37,7 @@ export const ErrorReason = {
   NOT_A_COUNTER: 8,
   /** OVERLOADED - RESOURCE_EXHAUSTED, with RetryInfo. Too much work at once; nothing was done. */
   OVERLOADED: 9,
-  /** DISK_FULL - RESOURCE_EXHAUSTED, with RetryInfo. No space left on the disk; reads still work. */
+  /** DISK_FULL - RESOURCE_EXHAUSTED, with RetryInfo. No space left on the disk; reads that need no new snapshot still work. */
   DISK_FULL: 10,
   /** STORE_FAILED - UNAVAILABLE. A write or fsync failed, and the store rejects requests until the node is restarted. */
   STORE_FAILED: 11,
