@@ -69,6 +69,14 @@ class Subject {
     for (const _step of this.#keydir.image.restoreFrozen(reader));
   }
 
+  /** Loads the rest of the image between writes and attempts to shrink. */
+  loadRest(): void {
+    for (const _step of this.#keydir.image.readRest()) {
+      this.write(2);
+      this.#keydir.image.shrink();
+    }
+  }
+
   shrink(): void {
     for (const _step of this.#keydir.image.readRest());
     assert.ok(this.#keydir.image.shrink());
@@ -101,6 +109,7 @@ test(`an index that is saved during writes restores whole, TITAN_SEED=${SEED}`, 
     subject.write(8_000);
     subject.addKeys(4_000);
     subject.crash();
+    if (round % 2 === 0) subject.loadRest();
     subject.write(500);
     if (round % 3 === 0) subject.shrink();
     subject.check();

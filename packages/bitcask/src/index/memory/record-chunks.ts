@@ -42,11 +42,6 @@ export class RecordChunks {
     this.#budget = budget;
   }
 
-  /** Whether some records may still be in an image. */
-  get isUnread(): boolean {
-    return this.#unread !== undefined;
-  }
-
   /** The chunk that holds a record. The record is read from the image if necessary. */
   of(id: number): Int32Array {
     const unread = this.#unread;

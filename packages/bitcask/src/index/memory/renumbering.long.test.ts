@@ -193,6 +193,28 @@ describe("a keydir that was saved and restored", () => {
     }
   });
 
+  test("keeps its keys if it is asked to shrink at any step of loading its image", () => {
+    const keys = Array.from({ length: 40_000 }, (_, index) => `${index}`.padStart(20, "0"));
+    const reopened = (): Subject => {
+      const subject = new Subject(seed);
+      for (const key of keys) subject.set(key);
+      subject.reopen();
+      return subject;
+    };
+    const steps = [...reopened().keydir.tables.readRest()].length;
+    for (let before = 0; before <= steps; before++) {
+      const subject = reopened();
+      const reading = subject.keydir.tables.readRest();
+      // A few deletions leave most of the hash table unread.
+      for (const key of keys.slice(0, 2)) subject.delete(key);
+      for (let step = 0; step < before; step++) reading.next();
+      subject.keydir.image.shrink();
+      for (const _step of reading);
+      subject.check();
+      expect(subject.keydir.image.shrink()).toBe(true);
+    }
+  });
+
   test("stores adjacent keys together, whatever their insertion order", () => {
     const subject = new Subject(seed);
     subject.write(50_000);

@@ -121,11 +121,6 @@ export class SparseColumn {
     }
   }
 
-  /** Whether some rows may still be in an image. */
-  get isUnread(): boolean {
-    return this.#unread !== undefined;
-  }
-
   /** Clears the rows from `end` on, and frees the blocks that have no earlier rows. */
   truncate(end: number): void {
     const count = this.#blocks.splice(Math.ceil(end / (1 << CHUNK_BITS))).filter(Boolean).length;
