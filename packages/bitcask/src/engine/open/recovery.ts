@@ -18,6 +18,7 @@ import type { FileSet } from "../../files/file-set.js";
 import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../../files/format/data-file-header.js";
 import { IMAGE_NAME } from "../../files/format/image-format.js";
 import type { Manifest, ManifestFile } from "../../files/format/manifest.js";
+import { RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
 import { endOfContent } from "../../files/record-scanner.js";
 import {
   createKeyIndex,
@@ -255,6 +256,10 @@ export class Recovery {
     const keydir = createKeyIndex({ ...this.#options, maxKeydirBytes });
     const { expiryCorrections } = this.#manifest;
     const loader = new IndexLoader(keydir, (id) => this.#files.get(id), expiryCorrections);
+    // A merge's file comes after the active one, so its tombstones can follow the keys that have
+    // replaced the deleted ones. Counting each header's worth as a key covers long keys too.
+    const keptBytes = files.reduce((sum, file) => sum + file.keptTombstoneBytes, 0);
+    loader.keys.allowForDeleted(keptBytes / RECORD_HEADER_BYTES);
     const { totalBytes } = this.#files;
     let loadedBytes = 0;
     for (const file of files) {

@@ -72,6 +72,10 @@ export class KeydirLoader implements BulkLoad {
     if (budget.allows((hash.size + keys) * SLOT_BYTES)) yield* hash.reserving(hash.size + keys);
   }
 
+  allowForDeleted(keys: number): void {
+    this.#tables.budget.transientBytes += keys * BYTES_PER_KEY;
+  }
+
   add(key: KeySlice, location: Location): void {
     this.#take(key, location, 0);
   }

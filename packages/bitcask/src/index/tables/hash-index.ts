@@ -242,7 +242,9 @@ export class HashIndex {
       }
       yield;
     }
-    this.#budget.give(this.#slabs.length * SLAB_SEGMENTS * SEGMENT_BYTES);
+    for (const index of this.#slabs.keys()) {
+      this.#budget.give(this.#segmentsIn(index) * SEGMENT_BYTES);
+    }
     return smaller;
   }
 
