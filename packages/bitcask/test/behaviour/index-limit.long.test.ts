@@ -1,4 +1,4 @@
-/** A store opens again under the `maxKeydirBytes` with which it has run. */
+/** How the index counts its memory against `maxKeydirBytes`. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

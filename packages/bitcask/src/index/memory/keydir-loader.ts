@@ -73,7 +73,7 @@ export class KeydirLoader implements BulkLoad {
   }
 
   allowForDeleted(keys: number): void {
-    this.#tables.budget.transientBytes += keys * BYTES_PER_KEY;
+    this.#tables.budget.advanceBytes = keys * BYTES_PER_KEY;
   }
 
   add(key: KeySlice, location: Location): void {
