@@ -178,7 +178,7 @@ spec:
           value: /etc/titan/tls/tls.key
         - name: TITAN_TOKEN_FILE
           value: /etc/titan/access/token
-        image: ghcr.io/titan-kv/titan:0.9.0
+        image: ghcr.io/titan-kv/titan:0.9.1
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 6

@@ -14,15 +14,15 @@ import { pack } from "../release/tarballs.mjs";
 
 /** The unpacked size of each package at the last release, with tar's headers and without guides. */
 const RELEASED_BYTES = {
-  "@titan/bitcask": 3_094_528,
-  "@titan/cli": 2_868_224,
-  "@titan/client": 4_416_512,
-  "@titan/collections": 1_071_104,
-  "@titan/node": 8_884_224,
-  "@titan/proto": 1_486_848,
-  "@titan/raft": 1_936_384,
-  "@titan/ring": 108_032,
-  "@titan/versions": 92_672,
+  "@titan/bitcask": 3_232_768,
+  "@titan/cli": 3_448_832,
+  "@titan/client": 4_816_384,
+  "@titan/collections": 1_311_744,
+  "@titan/node": 9_413_120,
+  "@titan/proto": 1_579_520,
+  "@titan/raft": 1_942_528,
+  "@titan/ring": 106_496,
+  "@titan/versions": 94_208,
 };
 /** Leaves room for a release's work, but catches an accident, such as a bundled dependency. */
 const MAX_GROWTH = 1.25;
