@@ -13,7 +13,7 @@ catalog:
   "@bufbuild/buf": 1.76.0
   "@bufbuild/protobuf": ^2.17.0
   "@fontsource-variable/inter": ^6.0.3
-  "@hono/node-server": ^2.2.0
+  "@hono/node-server": ^2.2.1
   "@keyv/test-suite": 2.1.2
   "@noble/hashes": ^2.5.1
   # A program that registers its tracer with an older API than ours would get no spans from Titan.
@@ -33,7 +33,7 @@ catalog:
   devalue: ^6.0.4
   esbuild: ^0.28.2
   fast-check: ^5.0.1
-  hono: ^5.0.9
+  hono: ^5.0.10
   jsonc-parser: ^3.3.1
   keyv: ^5.6.0
   # The adapters support both versions of Keyv, and its test suite needs version 5.
@@ -47,7 +47,7 @@ catalog:
   openapi-typescript: ^7.13.0
   picocolors: ^1.1.1
   playwright-core: ^1.66.1
-  preact: ^11.3.0
+  preact: ^11.3.1
   protobufjs: ^8.8.1
   protobufjs-cli: ^2.7.1
   reflect-metadata: ^0.2.2
@@ -63,7 +63,7 @@ catalog:
   valibot: ^1.6.0
   vitest: 5.1.2
   workerd: 1.20270101.1
-  zod: ^4.7.0
+  zod: ^4.7.4
 
 # npm reads the root's package.json when it installs from a git URL, and knows neither "catalog:"
 # nor "workspace:". So that file names its tools' versions itself, and gets the commands from here.
@@ -91,22 +91,6 @@ allowBuilds:
   workerd: false
 strictDepBuilds: false
 autoInstallPeers: true
-# pnpm waits a day before it installs a new release, except for these.
-minimumReleaseAgeExclude:
-  - "@aws-sdk/core@3.982.7"
-  - "@aws-sdk/credential-provider-env@3.972.97"
-  - "@aws-sdk/credential-provider-http@3.973.7"
-  - "@aws-sdk/credential-provider-ini@3.974.8"
-  - "@aws-sdk/credential-provider-login@3.973.7"
-  - "@aws-sdk/credential-provider-process@3.972.97"
-  - "@aws-sdk/credential-provider-sso@3.974.7"
-  - "@aws-sdk/credential-provider-web-identity@3.973.7"
-  - "@aws-sdk/nested-clients@3.998.15"
-  - "@aws-sdk/signature-v4-multi-region@3.996.58"
-  - "@aws-sdk/token-providers@3.1204.0"
-  - "@aws-sdk/types@3.975.5"
-  - "@aws-sdk/xml-builder@3.972.49"
-  - zod@4.7.4
 # The dependencies' instructions for coding agents are not linked into the checkout.
 skills:
   dirs: []

@@ -27,21 +27,21 @@ jobs:
       image: node:26-bookworm
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           path: titan
           # The tests install from a clone of this checkout.
           fetch-depth: 0
           persist-credentials: false
       - name: Fetch the Raft conformance data
-        uses: actions/checkout@v5
+        uses: actions/checkout@v7
         with:
           repository: etcd-io/raft
           ref: cdfbeed3149e6dd1c7881853d8ed5993ffcd6be2
           path: shared/conformance/etcd-raft
           persist-credentials: false
       - name: Keep the build of the last release
-        uses: actions/cache@v5
+        uses: actions/cache@v6
         with:
           path: ~/.cache/titan-releases-2
           key: releases-${{ hashFiles('titan/docs/operate/upgrade.md', 'titan/test/released/build-release.mjs') }}
