@@ -1,9 +1,10 @@
-/** The public declarations are committed as text, so that each change to them shows in a diff. */
+/** The public declarations and the sizes are committed as text, so that each change shows in a diff. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { ROOT } from "../scripts/toolchain.mjs";
+import { countCodeLines, listProductLines } from "./support/code-lines.js";
 import { readLibraries } from "./support/entry-points.mjs";
 import { surfaceOf } from "./support/surface.js";
 
@@ -50,4 +51,21 @@ test("a listing has each export and public member, and declares a shared export 
     "// Not exported",
     "interface Base {\n  close(): void;\n}\n",
   ]);
+});
+
+test("the lines of each package are current (`npm run docs` updates them)", async () => {
+  await expect(listProductLines(ROOT)).toMatchFileSnapshot("surface/lines.txt");
+});
+
+test("a line counts unless it is blank or only a comment", () => {
+  const code = [
+    'const url = "http://host/*"; // Counts.',
+    "const text = `one",
+    "// two`;",
+    "function run(",
+    ") {",
+    "}",
+  ];
+  const rest = ["", "// A comment.", "/**", " * A docstring.", " */", "  "];
+  expect(countCodeLines("a.ts", [...rest, ...code, ...rest].join("\n"))).toBe(code.length);
 });
