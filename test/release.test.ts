@@ -16,7 +16,7 @@ import { findStaleFiles, PLACEHOLDER, readProject, readReleases } from "../scrip
 import { writeRecord } from "../scripts/release/contents.mjs";
 import { PUBLISHED } from "../scripts/release/published.mjs";
 import { releaseProblems } from "../scripts/release/release-checks.mjs";
-import { checkRights } from "../scripts/release/rights.mjs";
+import { checkRights, explainRefusal } from "../scripts/release/rights.mjs";
 import { ROOT } from "../scripts/toolchain.mjs";
 import { canBuildRelease } from "./released/build-release.mjs";
 
@@ -227,6 +227,13 @@ test.each([
   const registry = kind === "npm" ? "https://registry.npmjs.org/" : "https://npm.example.com/";
   const rights = checkRights("@titan", registry, (call) => (call === "whoami" ? login : members));
   expect(rights).toEqual({ isRefused, message: expect.stringContaining(words) });
+});
+
+test("a refused upload from the workflow names the expiry of its trusted publisher", () => {
+  const explain = (isTrusted: boolean) =>
+    explainRefusal("@titan/ring", "https://registry.test/", { isTrusted });
+  expect(explain(true)).toMatch(/trusted publisher of @titan\/ring, or .* expired.* two days/);
+  expect(explain(false)).toMatch(/lack the rights to @titan\/ring on https:\/\/registry.test/);
 });
 
 test("without git, the repository's files are those that git would not ignore", () => {

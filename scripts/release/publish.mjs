@@ -18,7 +18,7 @@ import { ROOT } from "../toolchain.mjs";
 import { ask, findRegistry, publishTarball } from "./npm.mjs";
 import { PUBLISHED, withDependencies } from "./published.mjs";
 import { isWorkflow, releaseProblems } from "./release-checks.mjs";
-import { checkRights, isNpm } from "./rights.mjs";
+import { checkRights, explainRefusal, isNpm } from "./rights.mjs";
 import { pack } from "./tarballs.mjs";
 
 const [SCOPE] = [...PUBLISHED.keys()][0].split("/");
@@ -58,8 +58,8 @@ function publish({ name, version }, registry, scratch, unseen) {
     fail(`${registry} does not say whether it has ${specifier} (${code})`);
     return false;
   }
-  const hasProvenance = isWorkflow(process.env) && isNpm(registry);
-  const flags = [`--registry=${registry}`, `--provenance=${hasProvenance}`, "--access=public"];
+  const isTrusted = isWorkflow(process.env) && isNpm(registry);
+  const flags = [`--registry=${registry}`, `--provenance=${isTrusted}`, "--access=public"];
   if (version.includes("-")) flags.push("--tag=next");
   if (isDryRun) flags.push("--dry-run");
   const [tarball] = pack(scratch, [name]);
@@ -73,8 +73,8 @@ function publish({ name, version }, registry, scratch, unseen) {
   process.stderr.write(messages);
   if (outcome === "published") return true;
   fail(
-    `npm failed for ${name}@${version}. E401, E403 and E404 mean that you lack the rights to ` +
-      `${SCOPE} on ${registry}. Run the release again to publish the remaining packages.`,
+    `npm failed for ${name}@${version}. ${explainRefusal(name, registry, { isTrusted })} ` +
+      "Run the release again to publish the remaining packages.",
   );
   return false;
 }

@@ -8,6 +8,24 @@ export function isNpm(registry) {
 }
 
 /**
+ * What npm's errors about rights mean for an upload.
+ * @param {string} name the package
+ * @param {string} registry
+ * @param {{ isTrusted: boolean }} options whether a workflow uploads it as a trusted publisher
+ * @returns {string}
+ */
+export function explainRefusal(name, registry, { isTrusted }) {
+  if (!isTrusted) {
+    return `E401, E403 and E404 mean that you lack the rights to ${name} on ${registry}.`;
+  }
+  return (
+    `ENEEDAUTH, E401, E403 and E404 mean that this workflow is no trusted publisher of ${name}, or ` +
+    "that its registration has expired: npm disables a new one that has not published within two " +
+    "days. Delete it on npm, and register it again."
+  );
+}
+
+/**
  * @param {string} scope such as "@titan"
  * @param {string} registry
  * @param {(...args: string[]) => { output?: string, code?: string }} ask runs npm for that registry;
