@@ -277,12 +277,17 @@ async function assertPromoted() {
   await assert.rejects(anonymous, { reason: "UNAUTHENTICATED" });
 }
 
+function startOldNode(machine, profile) {
+  const nodeId = `n${MACHINES.indexOf(machine) + 1}`;
+  startNode(machine, `"${oldServer}" --node-id ${nodeId} --peers $PEERS`, profile);
+}
+
 async function startLastRelease(profile) {
   await stopNodes();
   oldServer = installRelease(lastRelease(), join(folder, "last-release")).server;
-  for (const [at, machine] of MACHINES.entries()) {
+  for (const machine of MACHINES) {
     wipe(machine);
-    startNode(machine, `"${oldServer}" --node-id n${at + 1} --peers $PEERS`, profile);
+    startOldNode(machine, profile);
   }
   await allServing();
   credentials = {};
@@ -290,12 +295,16 @@ async function startLastRelease(profile) {
   await writeMore();
 }
 
-async function assertUpgraded() {
+/** The page says that a rollback is still possible, since this release adds no feature level. */
+async function assertUpgraded(profile) {
   await assertComplete(readBackup(join(folder, "upgraded")));
   await assertServing();
-  await stopNodes();
-  const old = start(`"${oldServer}" --grpc-addr ${FIRST}:7420 || true`, { machine: FIRST });
-  assert.match(await old.ended, /uses feature level 12.*run the release that the other nodes run/);
+  for (const machine of MACHINES) {
+    await endNode(machine, "SIGTERM");
+    startOldNode(machine, profile);
+    await allServing();
+    await assertServing();
+  }
 }
 
 /** @returns steps for the runbooks' comments, and by section its check or why it cannot run */
@@ -328,7 +337,7 @@ export function prepareRunbooks(nodeProfile, profile) {
       ["Restore", assertServingUsersOnly],
       ["Forked history", assertMerged],
       ["Lost site", assertPromoted],
-      ["Upgrade", assertUpgraded],
+      ["Upgrade", () => assertUpgraded(nodeProfile)],
     ]),
     skipped: new Map([
       ...(hasDisks ? [] : [["Full disk", "mounting a tmpfs is not allowed here"]]),
