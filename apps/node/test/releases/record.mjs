@@ -8,11 +8,13 @@ import { existsSync } from "node:fs";
 import { withTemporaryDirectory } from "@titan/testkit";
 import { recordCluster } from "./recorders/cluster.mjs";
 import { recordCollections } from "./recorders/collections.mjs";
+import { recordDegraded } from "./recorders/degraded.ts";
 import { recordFormats } from "./recorders/formats.mjs";
 import { recordNode } from "./recorders/node.mjs";
 import { recordPlacement } from "./recorders/placement.mjs";
 import { Release } from "./recorders/release.mjs";
 import { recordSecured } from "./recorders/secured.mjs";
+import { recordSessions } from "./recorders/sessions.ts";
 import { recordStandby } from "./recorders/standby.mjs";
 import { recordAged, recordStores } from "./recorders/stores.mjs";
 import { recordUnfinished } from "./recorders/unfinished.mjs";
@@ -29,6 +31,8 @@ const RECORDERS = {
   formats: recordFormats,
   aged: recordAged,
   placement: recordPlacement,
+  sessions: recordSessions,
+  degraded: recordDegraded,
 };
 
 const [commit = "", ...subjects] = process.argv.slice(2);

@@ -33,6 +33,8 @@ const SUBJECTS = {
   formats: ["0.3.0"],
   aged: ["0.6.0", "0.6.0"],
   placement: ["0.5.0", "0.7.0"],
+  sessions: ["0.9.0"],
+  degraded: ["0.9.0"],
 };
 
 export function isFrom(version, first) {

@@ -6,7 +6,7 @@ import { partsOf, type RunningNode } from "../../src/wiring/running-node.js";
 import type { TestNodes } from "../cluster/support/nodes.js";
 import { type RecordedCluster, withRecordedCluster } from "./recorded-cluster.js";
 import { ports, setClockAfter } from "./recorded-time.js";
-import { RELEASES } from "./recording.mjs";
+import { isFrom, RELEASES } from "./recording.mjs";
 
 type Values = Record<string, Record<string, string>>;
 
@@ -85,7 +85,7 @@ async function expectOnEachNode(running: RunningNode[], expected: Values): Promi
   }
 }
 
-describe.each(RELEASES)("a cluster of release $version", ({ commit }) => {
+describe.each(RELEASES)("a cluster of release $version", ({ commit, version }) => {
   test.each([
     ["with all members", ["n1", "n2", "n3"], []],
     // Only the killed node then has the last writes.
@@ -93,6 +93,7 @@ describe.each(RELEASES)("a cluster of release $version", ({ commit }) => {
   ])("has every value and takes writes %s", (_, first, later) =>
     withRecordedCluster(commit, async (nodes, recorded) => {
       setClockAfter(recorded, YEAR_MS);
+      if (isFrom(version, "0.9.0")) expect(recorded.level).toBeGreaterThanOrEqual(12);
       const running = await start(nodes, recorded, first);
       await using client = connect(running);
       const expected = await expectRecorded(client, recorded);

@@ -1,8 +1,8 @@
-/** The collections and the queue of `recorders/collections.mjs`. */
+/** The collections and the queues of `recorders/collections.mjs`. */
 import { join } from "node:path";
 import { Bitcask } from "@titan/bitcask";
 import { openCollection } from "@titan/collections";
-import { openQueue } from "@titan/collections/queue";
+import { openQueue, type Queue } from "@titan/collections/queue";
 import { withTemporaryDirectory } from "@titan/testkit";
 import { describe, expect, test } from "vitest";
 import { z } from "zod";
@@ -34,9 +34,30 @@ function withStore(commit: string, body: (db: Bitcask, recorded: Collections) =>
   });
 }
 
+async function definitionOf(db: Bitcask, name: string) {
+  const text = await db.view({ values: "string" }).get(`${name}#definition`);
+  return JSON.parse(text!) as { format: number; indexes: object[] };
+}
+
 /** A release refuses a collection whose format it does not know, and so cannot damage it. */
 async function formatOf(db: Bitcask, name: string): Promise<number> {
-  return JSON.parse((await db.view({ values: "string" }).get(`${name}#definition`))!).format;
+  return (await definitionOf(db, name)).format;
+}
+
+const keysOf = (db: Bitcask, prefix: string) =>
+  Array.fromAsync(db.view({ keys: "string" }).keys({ prefix }));
+
+/** Works until the queue is empty, and returns the attempts in their order. */
+async function drain(queue: Queue<string>): Promise<string[]> {
+  const attempts: string[] = [];
+  const stop = new AbortController();
+  const working = queue.work((job, { attempt }) => void attempts.push(`${job} ${attempt}`), {
+    signal: stop.signal,
+  });
+  await expect.poll(() => queue.count()).toBe(0);
+  stop.abort();
+  await working;
+  return attempts;
 }
 
 test.each(from("0.3.0"))(
@@ -132,6 +153,21 @@ describe.each(from("0.8.0"))("of release $version", ({ commit }) => {
       ]);
     }));
 
+  test("a job keeps its key through a retry", () =>
+    withStore(commit, async (db, recorded) => {
+      setClockAfter(recorded);
+      const queue = await openQueue<string>(db, "reminders", { backoffMs: [DAY_MS] });
+      const stop = new AbortController();
+      const fail = () => Promise.reject(new Error("planned"));
+      const working = queue.work(fail, { signal: stop.signal, onError() {} });
+      const retrying = { id: recorded.jobIds["due"], state: "retrying", attempts: 1 };
+      await expect.poll(() => queue.get("due")).toMatchObject(retrying);
+      stop.abort();
+      await working;
+      for (const key of ["due", "delayed", "nightly"]) expect(await queue.cancel(key)).toBe(true);
+      expect(await keysOf(db, "reminders")).toEqual(["reminders~queue{reminders}#format"]);
+    }));
+
   test("keyed jobs run, and a schedule adds the occurrence that it has missed", () =>
     withStore(commit, async (db, recorded) => {
       setClockAfter(recorded, DAY_MS);
@@ -143,5 +179,75 @@ describe.each(from("0.8.0"))("of release $version", ({ commit }) => {
       stop.abort();
       await working;
       expect(await queue.cancel("nightly")).toBe(true);
+    }));
+});
+
+describe.each(from("0.9.0"))("of release $version", ({ commit }) => {
+  test("an index that was gaining its missing entries is completed", () =>
+    withStore(commit, async (db, { prices }) => {
+      expect((await definitionOf(db, "completing")).indexes).toMatchObject([
+        { state: "completing", includeMissing: true },
+      ]);
+      const users = await openCollection(db, "completing", {
+        schema: z.object({ id: z.number(), city: z.string(), age: z.number().optional() }),
+        key: "id",
+        indexes: { city: { fields: ["city", "age"] } },
+      });
+      const ids = Array.from({ length: prices - 1 }, (_, id) => id);
+      const { items } = await users.by.city.list({ prefix: ["Bern"], limit: prices });
+      expect(items).toEqual([
+        ...ids.filter((id) => id % 2 === 1).map((id) => ({ id, city: "Bern" })),
+        ...ids.filter((id) => id % 2 === 0).map((id) => ({ id, city: "Bern", age: id })),
+      ]);
+      expect(await users.verify()).toMatchObject({ records: ids.length, problems: [] });
+    }));
+
+  test.each([
+    ["derived", {}, 1],
+    ["unchecked", { unchecked: true }, 0],
+  ])("the index of %s has the converted values", (name, fields, markers) =>
+    withStore(commit, async (db) => {
+      expect((await definitionOf(db, name)).indexes).toMatchObject([
+        { derived: true, converted: ["email"], ...fields },
+      ]);
+      expect(await keysOf(db, `${name}#marker#`)).toHaveLength(markers);
+      const email = z.string().transform((text) => text.toLowerCase());
+      const users = await openCollection(db, name, {
+        schema: z.object({ id: z.number(), email }),
+        key: "id",
+        indexes: { email: { fields: ["email"] } },
+      });
+      for (const [at, email] of ["ada", "bob"].entries()) {
+        const { items } = await users.by.email.list({ prefix: [email] });
+        expect(items).toEqual([{ id: at + 1, email }]);
+      }
+      expect(await users.verify()).toMatchObject({ records: 2, problems: [] });
+    }),
+  );
+
+  test("dead letters keep their keys, and an outdated one is not retried", () =>
+    withStore(commit, async (db) => {
+      const queue = await openQueue<string>(db, "letters");
+      expect(await Array.fromAsync(queue.deadLetters())).toMatchObject([
+        { job: "current", key: "current", isOutdated: false },
+        { job: "outdated", key: "outdated", isOutdated: true },
+      ]);
+      expect(await queue.retryAll()).toBe(1);
+      expect(await queue.get("current")).toMatchObject({ job: "current" });
+      expect(await drain(queue)).toEqual(["current 1"]);
+    }));
+
+  test("a retry runs before its blocked successor, and a cancelled attempt is not repeated", () =>
+    withStore(commit, async (db, recorded) => {
+      const root = "started~queue{started}";
+      expect(await keysOf(db, `${root}#run#`)).toEqual([
+        `${root}#run#cancelled`,
+        `${root}#run#shared`,
+      ]);
+      expect(await keysOf(db, `${root}#job#`)).toContainEqual(expect.stringMatching(/#b10c4ed0$/));
+      setClockAfter(recorded, DAY_MS);
+      const queue = await openQueue<string>(db, "started");
+      expect(await drain(queue)).toEqual(["first 2", "second 1"]);
+      await expect.poll(() => keysOf(db, root)).toEqual([`${root}#format`]);
     }));
 });

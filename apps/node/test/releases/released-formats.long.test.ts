@@ -4,7 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { Bitcask, decodeKey, encodeKey, keyPrefix } from "@titan/bitcask";
+import { Bitcask, decodeKey, encodeKey, type KeyValueStore, keyPrefix } from "@titan/bitcask";
 import { TitanClient } from "@titan/client";
 import { followBackup, restore } from "@titan/client/backup";
 import { openCollection } from "@titan/collections";
@@ -39,6 +39,14 @@ async function connect(nodes: TestNodes, nodeId: string): Promise<TitanClient> {
 
 async function expectCollection(db: Bitcask | TitanClient): Promise<void> {
   const users = await openCollection(db, "users", USERS);
+  // Up to 0.8.0, an index of several fields was stored without this option.
+  const definition = await (db as KeyValueStore<unknown>)
+    .view({ values: "string" })
+    .get("users#definition");
+  expect(JSON.parse(definition!).indexes[1]).toMatchObject({
+    includeMissing: true,
+    state: "ready",
+  });
   expect(await users.by.email.get("2@example.com")).toMatchObject({ id: 2, tags: ["b"] });
   expect(await users.by.email.get("3@example.com")).toBeUndefined();
   const tagged = async (tag: string) =>

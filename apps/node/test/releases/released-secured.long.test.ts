@@ -1,11 +1,11 @@
 /** The encrypted nodes and the backups of `recorders/secured.mjs`. */
-import { chmodSync } from "node:fs";
+import { chmodSync, readFileSync } from "node:fs";
 import { TitanClient, type Versions } from "@titan/client";
 import { backup, restore } from "@titan/client/backup";
 import { describe, expect, test } from "vitest";
 import { type TestNodes, withNodes } from "../cluster/support/nodes.js";
 import { ports, unpackAtItsTime } from "./recorded-time.js";
-import { type Recording, releasesWith } from "./recording.mjs";
+import { isFrom, type Recording, releasesWith } from "./recording.mjs";
 
 interface SecuredNode {
   readonly index: "memory" | "disk";
@@ -35,6 +35,14 @@ function startRecorded(nodes: TestNodes, nodeId: string, { index }: SecuredNode)
   return nodes.start({ nodeId, encryptionKeyFile, index, ports });
 }
 
+function expectSealedMap(nodes: TestNodes, nodeId: string): void {
+  const read = (name: string) =>
+    JSON.parse(readFileSync(nodes.dataDir(`${nodeId}/${name}`), "utf8"));
+  expect(read("node.json")).toMatchObject({ format: 4 });
+  expect(read("cluster-map.json")).toHaveProperty("sealed");
+  expect(read("cluster-map.json")).not.toHaveProperty("keyspaces");
+}
+
 async function expectData(address: string, recorded: SecuredNode): Promise<void> {
   await using stranger = connect(address);
   await expect(stranger.get("n")).rejects.toMatchObject({ reason: "UNAUTHENTICATED" });
@@ -61,7 +69,7 @@ async function expectData(address: string, recorded: SecuredNode): Promise<void>
   expect(await client.keyspace("carts").get("gone")).toBeUndefined();
 }
 
-describe.each(releasesWith("secured"))("of release $version", ({ commit }) => {
+describe.each(releasesWith("secured"))("of release $version", ({ commit, version }) => {
   const unpack = (nodes: TestNodes) =>
     unpackAtItsTime<Secured>(`${commit}-secured`, nodes.dataDir("."));
 
@@ -70,6 +78,7 @@ describe.each(releasesWith("secured"))("of release $version", ({ commit }) => {
     (end) =>
       withNodes(async (nodes) => {
         const recorded = unpack(nodes)[end];
+        if (isFrom(version, "0.9.0")) expectSealedMap(nodes, end);
         const { address } = await startRecorded(nodes, end, recorded);
         await expectData(address, recorded);
         const { token, context } = recorded;

@@ -1,10 +1,10 @@
 /** The embedded stores of `recorders/stores.mjs`. */
-import { createReadStream } from "node:fs";
+import { createReadStream, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { Bitcask, type BitcaskOptions, restore, verify } from "@titan/bitcask";
 import { withTemporaryDirectory } from "@titan/testkit";
 import { describe, expect, test } from "vitest";
-import { type Recording, readRecording, releasesWith, unpackFiles } from "./recording.mjs";
+import { isFrom, type Recording, readRecording, releasesWith, unpackFiles } from "./recording.mjs";
 
 interface Stores extends Recording {
   /** How many keys each store got. The first 100 were then deleted. */
@@ -12,6 +12,16 @@ interface Stores extends Recording {
 }
 
 const ENCRYPTION = { keyId: 7, key: Buffer.alloc(32, 1) };
+
+/** The stores with a memory index, and the version of their images from release 0.9.0. */
+const IMAGE_VERSIONS = { image: 5, encrypted: 5, checkpoint: 6 };
+
+function optionsOf(name: string): BitcaskOptions {
+  return {
+    index: name in IMAGE_VERSIONS ? "memory" : "disk",
+    ...(name === "encrypted" && { encryption: ENCRYPTION }),
+  };
+}
 
 function withUnpacked(recording: Recording, body: (folder: string) => Promise<void>) {
   return withTemporaryDirectory("titan-release", (folder) => {
@@ -37,19 +47,37 @@ async function expectEntries(path: string, count: number, options: BitcaskOption
   expect(await db.count()).toBe(count - 99);
 }
 
-describe.each(releasesWith("stores"))("of release $version", ({ commit }) => {
+describe.each(releasesWith("stores"))("of release $version", ({ commit, version }) => {
   const recording = readRecording<Stores>(`${commit}-stores`);
   test.each(Object.entries(recording.counts))("the store %s has every value", (name, count) =>
     withUnpacked(recording, async (folder) => {
-      const hasBackup = `${name}.backup` in recording.files;
-      const options: BitcaskOptions = {
-        index: hasBackup ? "memory" : "disk",
-        ...(name === "encrypted" && { encryption: ENCRYPTION }),
-      };
+      const options = optionsOf(name);
       await expectEntries(join(folder, name), count, options);
-      if (!hasBackup) return;
+      if (!(`${name}.backup` in recording.files)) return;
       await restore(createReadStream(join(folder, `${name}.backup`)), join(folder, "restored"));
       await expectEntries(join(folder, "restored"), count, options);
+    }),
+  );
+
+  // Earlier images are ignored.
+  if (!isFrom(version, "0.9.0")) return;
+  const imaged = Object.entries(IMAGE_VERSIONS).filter(
+    ([name]) => name !== "encrypted" || version === "0.9.0",
+  );
+  test.each(imaged)("the store %s opens from its image of version %i", (name, imageVersion) =>
+    withUnpacked(recording, async (folder) => {
+      const directory = join(folder, name);
+      const image = readFileSync(join(directory, "keydir.image"));
+      // Encryption hides the header.
+      if (name !== "encrypted") expect(image.readUInt16LE(8)).toBe(imageVersion);
+      // Only the image can then spare the reading of the data files.
+      for (const file of readdirSync(directory))
+        if (file.endsWith(".hint")) rmSync(join(directory, file));
+      {
+        await using db = await Bitcask.openReadOnly(directory, optionsOf(name));
+        expect(db.stats().open).toMatchObject({ ignoredHints: [], recordsScanned: 0 });
+      }
+      await expectEntries(directory, recording.counts[name]!, optionsOf(name));
     }),
   );
 });

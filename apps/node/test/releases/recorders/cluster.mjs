@@ -24,10 +24,10 @@ export function peerAt(id, host, lockPort, place) {
 }
 
 /** Starts a node on each of `hosts`. */
-export async function foundCluster(release, folder, { hosts, shards, lockPort }) {
+export async function foundCluster(release, folder, { hosts, shards, lockPort, moreFlags = [] }) {
   const peers = hosts.map((host, at) => peerAt(`n${at + 1}`, host, lockPort, at));
   const list = peers.map(({ id, grpcAddr, raftAddr }) => `${id}@${grpcAddr}@${raftAddr}`);
-  const flags = [`--peers=${list.join()}`, `--shards=${shards}`];
+  const flags = [`--peers=${list.join()}`, `--shards=${shards}`, ...moreFlags];
   const nodes = await Promise.all(peers.map((peer) => release.startNode(folder, peer, flags)));
   const [level] = await Promise.all(peers.map(({ id }) => release.reachLevel(join(folder, id))));
   return { nodes, facts: { peers, level, lockPort } };

@@ -65,7 +65,9 @@ export class Release {
     if (!this.isFrom("0.0.2")) return 0;
     const page = readFileSync(new URL("../../../../../docs/operate/upgrade.md", import.meta.url));
     const level = Number(new RegExp(`\`${this.commit}\` \\| (\\d+)`).exec(String(page))[1]);
-    await waitUntil(() => storedMap(directory).featureLevel === level, { what: `level ${level}` });
+    // An encrypted map hides its level, but a release that writes one begins at its highest.
+    const isReached = ({ featureLevel, sealed }) => featureLevel === level || sealed !== undefined;
+    await waitUntil(() => isReached(storedMap(directory)), { what: `level ${level}` });
     return level;
   }
 }

@@ -11,6 +11,34 @@ function run(work) {
   return () => (stopping.abort(), ended);
 }
 
+/**
+ * Begins the continuous backup `feed` of `from`, and leaves a stopped node `standby` that has loaded it.
+ * @param {import("./release.mjs").Release} release
+ */
+export async function writeStandbyOf(release, from, folder) {
+  const { followBackup, followRestore } = await release.load("client/dist/backup");
+  const feed = join(folder, "feed");
+  const stopping = new AbortController();
+  await followBackup(from, feed, {
+    intervalMs: 100,
+    spoolBytes: 0,
+    signal: stopping.signal,
+    onProgress: ({ isRestorable }) => isRestorable && stopping.abort(),
+  }).catch((error) => {
+    // A follower says so at its stop if a replica of a quorum keyspace is down.
+    if (!error.message.includes("may lack the last writes")) throw error;
+  });
+  const flags = ["--shards=1", "--standby"];
+  const { node, endpoints } = await release.startAlone(folder, "standby", flags);
+  const to = await release.connect(endpoints);
+  const stopRestorer = run((signal) => followRestore(to, feed, { signal }));
+  const isLoaded = async () => (await to.status()).cluster.standby.state === "following";
+  await waitUntil(isLoaded, { what: "the standby" });
+  await stopRestorer();
+  await to.close();
+  await node.terminate();
+}
+
 /** @param {import("./release.mjs").Release} release */
 export async function recordStandby(release, folder) {
   const { followBackup, followRestore, isFeed } = await release.load("client/dist/backup");

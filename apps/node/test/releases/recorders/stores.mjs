@@ -5,6 +5,8 @@ import { pipeline } from "node:stream/promises";
 import { FOR_EVER_MS } from "./release.mjs";
 
 const TUNED = { index: "disk", indexMemtableBytes: 65_536, indexCompactionThreshold: 2 };
+/** The symbol allows the store's internal options. */
+const ALWAYS_IMAGED = { minImagedKeys: 0, [Symbol.for("@titan/bitcask.internal-options")]: true };
 
 /** Each store's first release, and its options. */
 const STORES = {
@@ -21,6 +23,17 @@ const STORES = {
   ],
 };
 
+/** An encrypted image is large, since it does not compress, so each version is recorded once. */
+const WITH_ENCRYPTED_IMAGE = ["0.0.2", "0.9.0"];
+
+/** Its image has the form of a background save, with deleted keys that a snapshot retains. */
+async function writeCheckpoint(db, directory) {
+  await db.put("retained", "deleted");
+  using _ = db.snapshot();
+  await db.delete("retained");
+  await db.checkpoint(directory, { indexImage: true });
+}
+
 /** @param {import("./release.mjs").Release} release */
 export async function recordStores(release, folder) {
   const { Bitcask, deflateCodec } = await release.load("bitcask/dist");
@@ -28,11 +41,11 @@ export async function recordStores(release, folder) {
   for (const [name, [since, options]] of Object.entries(STORES)) {
     if (!release.isFrom(since)) continue;
     const isTuned = "indexMemtableBytes" in options;
+    const hasImage = name !== "encrypted" || WITH_ENCRYPTED_IMAGE.includes(release.version);
     const db = await Bitcask.open(join(folder, name), {
       values: "json",
       sync: "never",
-      // An encrypted image is large, since it does not compress, so only the first release has one.
-      ...((name !== "encrypted" || release.version === since) && { minImagedKeys: 0 }),
+      ...(hasImage && ALWAYS_IMAGED),
       dataFileMaxBytes: isTuned ? 65_536 : 8_192,
       compression: { codec: deflateCodec(), minBytes: 100 },
       ...options,
@@ -47,6 +60,10 @@ export async function recordStores(release, folder) {
     await db.deleteRange({ prefix: "key-10" });
     if (!("index" in options))
       await pipeline(db.backup(), createWriteStream(join(folder, `${name}.backup`)));
+    if (name === "image" && release.isFrom("0.9.0")) {
+      await writeCheckpoint(db, join(folder, "checkpoint"));
+      counts.checkpoint = counts.image;
+    }
     await db.close();
   }
   return { counts };

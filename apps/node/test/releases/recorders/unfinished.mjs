@@ -1,9 +1,11 @@
 /**
  * Interrupted work: the backups `current` and `stale` of the node `source`, and a restore of its
- * complete backup `whole` into the node `target`.
+ * complete backup `whole` into the node `target`. From 0.9.0, `target` also has copies of that
+ * state: the backup `during`, the continuous backup `feed`, and a `standby`.
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { writeStandbyOf } from "./standby.mjs";
 
 const ENTRIES = Array.from({ length: 64 }, (_, at) => ({ key: `key/${at}`, value: `value ${at}` }));
 
@@ -30,8 +32,11 @@ export async function recordUnfinished(release, folder) {
     const stale = { ...options, stale: true };
     await assert.rejects(backup(client, join(folder, "stale"), stale), /interrupted/);
   });
-  await onNode("target", 2, (client) =>
-    assert.rejects(restore(client, whole, options), /interrupted/),
-  );
+  await onNode("target", 2, async (client) => {
+    await assert.rejects(restore(client, whole, options), /interrupted/);
+    if (!release.isFrom("0.9.0")) return;
+    await backup(client, join(folder, "during"));
+    await writeStandbyOf(release, client, folder);
+  });
   return { entries: ENTRIES };
 }
