@@ -5,6 +5,7 @@ import { testClient } from "./test-client.js";
 
 async function start() {
   const client = testClient();
+  client.cluster = { ...THREE, featureLevel: 12 };
   let nowMs = 0;
   const schedule = (delayMs: number, callback: () => void) => {
     nowMs += delayMs;
@@ -28,8 +29,7 @@ test("keyspace alter changes only the given settings, and the values none and ma
 });
 
 test("keyspace alter sets a default TTL without a warning", async () => {
-  const { client, run } = await start();
-  client.cluster = { ...THREE, featureLevel: 12 };
+  const { run } = await start();
   await run("keyspace create shop");
   expect(await run("keyspace alter shop --default-ttl 2s")).toMatchObject({ code: 0, stderr: "" });
 });
@@ -42,11 +42,10 @@ test.each([{ featureLevel: 11 }, {}])(
     await run("keyspace create shop --default-ttl 1s");
     expect(await run("keyspace alter shop --default-ttl 2s")).toMatchObject({
       code: 2,
-      stderr: expect.stringContaining("finish the upgrade"),
+      stderr: expect.stringContaining("below feature level 12"),
     });
     expect(client.methods).not.toContain("alterKeyspace");
     expect((await run("keyspace alter shop --default-ttl none")).code).toBe(0);
-    expect((await run("keyspace alter carts --default-ttl 2s")).code).toBe(0);
   },
 );
 

@@ -26,11 +26,7 @@ testWith(RELEASE).each(["node", "command line"])(
     await titan("put", "k", "saved", "--timeout", "60s");
     expect(await titan("backup", "b")).toContain("Backed up 1 key");
     await titan("delete", "k");
-    // Such a node cannot close the keyspaces of a restore.
-    for (const into of isNode ? [[], ["--into", "copy"]] : [])
-      await expect(titan("restore", "b", ...into)).rejects.toThrow(/level 12.*--accept-partial/);
-    const open = isNode ? ["--accept-partial"] : [];
-    expect(await titan("restore", "b", ...open)).toContain("Restored 1 key");
+    expect(await titan("restore", "b")).toContain("Restored 1 key");
     await titan("put", "k", "later");
     await titan("restore", "b", "--replace", "--keyspace", "default");
     expect(await titan("get", "k")).toMatch(/^saved\n?$/);

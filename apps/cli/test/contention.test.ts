@@ -19,7 +19,7 @@ test("status escapes hot keys, and names the nodes whose counts are missing", ()
   expect(contentionJson(status)).toMatchObject({ keys: [{ key: "a\n\u001b[2J" }] });
 });
 
-test("an older node that cannot report hot keys is not shown as having none", () => {
+test("a starting node that cannot report hot keys is not shown as having none", () => {
   expect(contentionRows(old, false)).toEqual([]);
   expect(contentionRows(old, true)).toEqual([["hot keys", expect.stringContaining("unknown")]]);
 });

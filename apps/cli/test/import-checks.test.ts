@@ -145,8 +145,8 @@ test("below feature level 12, a collection's key is refused where it would take 
   const client = testClient();
   client.cluster = THREE;
   await client.alter.keyspace("default", { defaultTtlMs: 600_000 });
-  await expectRefusal(client, RECORD, /line 2: .*default TTL: finish the upgrade/, APPLY);
-  await expectRefusal(client, "", /line 1: .*finish the upgrade/, ["--default-ttl", "skip"]);
+  await expectRefusal(client, RECORD, /below feature level 12/, APPLY);
+  await expectRefusal(client, "", /below feature level 12/, ["--default-ttl", "skip"]);
   expect((await titan(["import"], { client, stdin: RECORD })).code).toBe(2);
   expect((await client.stored()).size).toBe(0);
   expect((await titan(["import", ...APPLY], { client, stdin: FIRST })).code).toBe(0);

@@ -3,15 +3,19 @@
 import type { CallOptions, PutOptions, WriteResult } from "@titan/client";
 import { SKIP_DEFAULT_TTL } from "@titan/kv-common";
 import { type ImportEntry, InputError, isCollectionKey } from "@titan/kv-common/import";
+import { UsageError } from "../errors.js";
 import type { CommandContext } from "../parse/command.js";
 import type { ByteClient } from "../ports.js";
 
-/** The feature level from which every node can skip a default TTL. */
-export const SKIPPING_LEVEL = 12;
+const LOWEST_LEVEL = 12;
 
-export async function canSkipDefaultTtl({ client, call }: CommandContext): Promise<boolean> {
+/** @throws UsageError if some node might give the default TTL to a key that has to skip it */
+export async function checkLevel({ client, call }: CommandContext): Promise<void> {
   const { cluster } = await client.status(undefined, call);
-  return (cluster?.featureLevel ?? 0) >= SKIPPING_LEVEL;
+  if ((cluster?.featureLevel ?? 0) >= LOWEST_LEVEL) return;
+  throw new UsageError(
+    `the cluster is below feature level ${LOWEST_LEVEL}, so a default TTL could expire keys that must last: finish its upgrade to 0.9.0`,
+  );
 }
 
 /** It is a batch of one, because a plain put cannot skip the default TTL. */
@@ -37,7 +41,7 @@ export class LastingEntries {
   readonly #choice: DefaultTtlFlags["defaultTtl"];
   /** Unknown until the first entry that needs it. */
   #keyspace: { readonly hasDefaultTtl: boolean; readonly isQuorum: boolean } | undefined;
-  /** Whether an entry has to skip the default TTL, and the cluster can do so. */
+  /** Whether an entry has to skip the default TTL. */
   #isSkipping = false;
 
   constructor(context: CommandContext, { defaultTtl }: DefaultTtlFlags) {
@@ -66,11 +70,8 @@ export class LastingEntries {
     if (!isOwned && this.#choice === undefined) {
       throw refusal("pass --default-ttl skip to store such keys for good, or --default-ttl apply");
     }
-    this.#isSkipping ||= await canSkipDefaultTtl(this.#context);
-    if (this.#isSkipping) return;
-    throw refusal(
-      `finish the upgrade to feature level ${SKIPPING_LEVEL}, or import into a keyspace without one`,
-    );
+    if (!this.#isSkipping) await checkLevel(this.#context);
+    this.#isSkipping = true;
   }
 
   async #findKeyspace(): Promise<{ hasDefaultTtl: boolean; isQuorum: boolean }> {

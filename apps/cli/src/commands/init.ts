@@ -112,20 +112,13 @@ async function survey(nodes: readonly Node[], context: CommandContext): Promise<
 /** @throws ClientError that waiting would not cure */
 async function ask(node: Node, { call }: CommandContext, dryRun: boolean): Promise<Answer> {
   const options = { ...call, timeoutMs: Math.min(call.timeoutMs, MAX_CALL_MS) };
-  const silent = (problem: string, clusterId?: string): Answer => {
-    const missing = [{ nodeId: "", address: node.endpoint, problem }];
-    return { node, isSilent: true, clusterId, serving: false, founders: [], missing };
-  };
   try {
     return { ...(await node.client.admin.init({ ...options, dryRun })), node, isSilent: false };
   } catch (error) {
     if (!isClientError(error)) throw error;
-    if (error.code === "CLIENT_UNIMPLEMENTED") {
-      const { cluster } = await node.client.status(undefined, options);
-      return silent("it runs an earlier release", cluster?.clusterId);
-    }
     if (!UNAVAILABLE_CODES.has(error.code) || error.metadata["layer"] === "tls") throw error;
-    return silent(error.message);
+    const missing = [{ nodeId: "", address: node.endpoint, problem: error.message }];
+    return { node, isSilent: true, clusterId: undefined, serving: false, founders: [], missing };
   }
 }
 

@@ -8,7 +8,7 @@ import type { Colors } from "../output/printer.js";
 import type { CliCommand, CommandContext, Ending, Work } from "../parse/command.js";
 import { MAX_REPLICAS } from "../parse/consistency.js";
 import { parseCount, parseDuration, parseSize } from "../quantities.js";
-import { canSkipDefaultTtl, SKIPPING_LEVEL } from "./default-ttl.js";
+import { checkLevel } from "./default-ttl.js";
 
 const ORDERS = ["create", "alter", "drop"];
 
@@ -101,21 +101,9 @@ async function alter(
     throw new UsageError("keyspace alter needs --default-ttl, --r or --w");
   }
   const defaultTtlMs = defaultTtl === "none" ? null : defaultTtl;
-  if (defaultTtlMs) await checkDefaultTtl(context, keyspace);
+  if (defaultTtlMs) await checkLevel(context);
   await client.alter.keyspace(keyspace, { defaultTtlMs, r, w }, { ...call, force });
   await print.done(`Altered keyspace '${keyspace}'`, { keyspace, altered: true });
-}
-
-/** An open collection or queue would not notice the new TTL, and older nodes would apply it. */
-async function checkDefaultTtl(context: CommandContext, name: string): Promise<void> {
-  if (await canSkipDefaultTtl(context)) return;
-  const keyspaces = await context.client.admin.listKeyspaces(context.call);
-  // No collection or queue opens in a quorum keyspace.
-  if (!keyspaces.some((one) => one.name === name && one.quorum === undefined)) return;
-  throw new UsageError(
-    `below feature level ${SKIPPING_LEVEL}, a new default TTL could expire the records of ` +
-      "collections and the jobs of queues: finish the upgrade of all nodes first",
-  );
 }
 
 function toQuorumSettings(flags: KeyspaceFlags): QuorumSettings | undefined {

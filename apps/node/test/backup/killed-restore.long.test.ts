@@ -165,7 +165,7 @@ test("a resumed restore refuses a put that came just before the keyspaces closed
   expect(await client.getMany(KEYS)).toEqual([undefined, "new", undefined]);
 });
 
-test("a restore that leaves its keyspaces open, as below level 12, keeps what an application writes after the check", async () => {
+test("a restore that leaves its keyspaces open keeps what an application writes after the check", async () => {
   await empty();
   let hasWritten = false;
   const writeOnce: Interceptor = async ({ method }, next) => {

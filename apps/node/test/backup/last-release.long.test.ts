@@ -87,10 +87,7 @@ testWith(RELEASE)(
           expect(await totalOf(other.readBackup(source))).toBe(TOTAL);
 
         await client.deleteRange({ prefix: "account/" });
-        // The cluster is below feature level 12. The last release does not know the option.
-        const open = other === sdks[0] && { acceptPartial: true };
-        if (open) await expect(other.restore(others, chain)).rejects.toThrow("feature level 12");
-        const begun = other.restore(others, chain, { ...open, onProgress: interrupt });
+        const begun = other.restore(others, chain, { onProgress: interrupt });
         await expect(begun).rejects.toThrow("interrupted");
         await sdk.restore(own, chain, { resume: true });
         expect(await totalOf(client.entries())).toBe(TOTAL);
@@ -109,10 +106,7 @@ testWith(RELEASE)(
           "interrupted",
         );
         const { ordered } = await sdk.backup(own, path, { resume: true });
-        expect([ordered, await totalOf(today.readBackup(path))]).toEqual([
-          node === upgraded,
-          TOTAL,
-        ]);
+        expect([ordered, await totalOf(today.readBackup(path))]).toEqual([true, TOTAL]);
       }
     }
   },

@@ -5,7 +5,7 @@ interface Caller {
   call(method: string, request: object, ...rest: unknown[]): Promise<unknown>;
 }
 
-/** A client whose restores leave their keyspaces open, as they do below feature level 12. */
+/** A client whose restores leave their keyspaces open, like the unfinished restores that earlier releases have stored. */
 export function openRestorer(cluster: TestCluster, ...interceptors: Interceptor[]): TitanClient {
   const endpoints = [cluster.endpoint("n1")];
   const client = new TitanClient({ endpoints, timeoutMs: 60_000, interceptors });

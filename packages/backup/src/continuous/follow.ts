@@ -8,7 +8,7 @@ import { readTable } from "@titan/platform/option-table";
 import { checkEncryption, checkEncryptionOptions } from "../create/encryption-guard.js";
 import { reportFailedStart } from "../create/status-report.js";
 import { FEED_FILE } from "../format/feed-names.js";
-import { ClusterCalls } from "../model/cluster-calls.js";
+import { ClusterCalls, checkLevel } from "../model/cluster-calls.js";
 import type { ClusterConnection } from "../model/connection.js";
 import { BackupError, mismatch } from "../model/errors.js";
 import type { FollowOptions, FollowProgress } from "../model/feed-options.js";
@@ -167,6 +167,7 @@ async function openOrCreate(
   const access = options.access ?? isEverything(selection);
   let store = await FeedStore.open(storage, encryptionKey);
   if (store === undefined) await checkEmpty(storage);
+  await checkLevel(calls);
   await checkEncryption(calls, options);
   if (store === undefined) {
     await checkNeverUsed(calls, storage, known);

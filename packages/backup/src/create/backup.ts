@@ -12,7 +12,7 @@ import { checkPins, inDoubtWarning, SPLIT_TRANSACTIONS } from "../format/rescue.
 import { openDirectorySink, streamSink } from "../format/sinks.js";
 import { findManifest } from "../format/sources.js";
 import { verifyBackup } from "../format/verify.js";
-import { ClusterCalls, readSettings } from "../model/cluster-calls.js";
+import { ClusterCalls, checkLevel, readSettings } from "../model/cluster-calls.js";
 import type { ClusterConnection } from "../model/connection.js";
 import { BackupError, mismatch } from "../model/errors.js";
 import { awaitHints } from "../model/hints.js";
@@ -136,6 +136,7 @@ async function run(job: Job, mayResume: (error: unknown) => boolean): Promise<Ba
   const { stale = false, allowMissingShards = false, series } = options;
   const selection = toSelection(options);
   const { clusterId, shards } = await calls.readMap();
+  await checkLevel(calls);
   await checkEncryption(calls, options);
   const wanted = { clusterId, baseId: base?.id ?? null, stale, selection };
   let plan = writer.tally.start?.plan;

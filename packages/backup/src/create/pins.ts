@@ -19,7 +19,6 @@ const RELEASE_MS = 2_000;
  * shards that this client does not know of.
  */
 const PAST_ALL_SHARDS = 2 ** 32 - 1;
-const ORDERED = { ordered: true };
 
 interface PinsInit {
   readonly backupId: string;
@@ -54,7 +53,7 @@ export class Pins {
 
   /** Pins all shards that the cluster has by now. @returns all keyspaces */
   takeAll(): Promise<readonly BackupKeyspace[]> {
-    return this.#take({ avoidNode: 0, allShards: true, ...(!this.#init.stale && ORDERED) });
+    return this.#take({ avoidNode: 0, allShards: true });
   }
 
   /** All pins, in the order of their shards. */
@@ -75,11 +74,11 @@ export class Pins {
 
   /** Pins the remaining shards that have no pin, in one call. */
   async #take(
-    how: Pick<PinShardsRequest, "avoidNode" | "allShards" | "shardCount" | "ordered">,
+    how: Pick<PinShardsRequest, "avoidNode" | "allShards" | "shardCount">,
   ): Promise<readonly BackupKeyspace[]> {
     const { backupId, stale, allowMissingShards } = this.#init;
     const shards = this.#unpinned().map((shard) => ({ shard }));
-    const request = { backupId, shards, stale, allowUnrecorded: true, ...how };
+    const request = { backupId, shards, stale, ...how };
     const answer = await this.#calls.read("pinShards", request);
     if (how.allShards === true) this.shardCount = answer.pins[0]?.shardCount ?? this.shardCount;
     for (const pin of answer.pins) this.#pins.set(pin.shard, pin);

@@ -105,9 +105,6 @@ export async function reportFailedStart(
   // Another follower may be running, and its report must stay.
   if (before !== undefined && !before.silent && !before.failed) return;
   if (hasCode(error, "BACKUP_NOT_EMPTY") && !before?.silent) return;
-  // Below feature level 9, the cluster stores neither an id nor a reason, so this report would look
-  // like one from a working follower.
-  if (before !== undefined && before.id === undefined && !before.failed) return;
   // The cluster raises the lag only while no report arrives. A follower that keeps restarting must
   // not prevent that by repeating its report.
   const isKnown =

@@ -10,6 +10,7 @@ import {
   type RequestOf,
   type ResponseOf,
 } from "./connection.js";
+import { clusterTooOld, LOWEST_LEVEL } from "./errors.js";
 import type { BackupKeyspace, BackupPlan } from "./manifest.js";
 
 const DEFAULT_TIMEOUT_MS = 30_000;
@@ -90,6 +91,12 @@ export class ClusterCalls {
   }
 }
 
+/** @throws BackupError `BACKUP_MISMATCH` if the nodes might ignore parts of the requests */
+export async function checkLevel(calls: ClusterCalls): Promise<void> {
+  const { cluster } = await calls.read("getStatus", {});
+  if (cluster !== undefined && (cluster.featureLevel ?? 0) < LOWEST_LEVEL) throw clusterTooOld();
+}
+
 export function hasReason(error: unknown, reason: string): boolean {
   return isClientError(error) && error.reason === reason;
 }
@@ -105,7 +112,7 @@ export interface ClusterSettings {
   readonly protection?: Protection;
 }
 
-/** How a node protects its data. A field is undefined if the node's release does not report it. */
+/** How a node protects its data. A field may be undefined in backups of earlier releases. */
 interface Protection {
   readonly accessMode: string | undefined;
   readonly encrypted: boolean | undefined;

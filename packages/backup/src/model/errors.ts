@@ -119,6 +119,15 @@ export function mismatch(message: string): BackupError {
   return new BackupError("BACKUP_MISMATCH", message);
 }
 
+/** The lowest feature level of a cluster that can be backed up or restored. */
+export const LOWEST_LEVEL = 12;
+
+export function clusterTooOld(): BackupError {
+  return mismatch(
+    `the cluster is below feature level ${LOWEST_LEVEL}: finish its upgrade to 0.9.0, or use the CLI or SDK of its own release`,
+  );
+}
+
 export function superseded(consequence = ""): BackupError {
   const message = `a later restore of the same keyspace has taken over${consequence}`;
   return new BackupError("BACKUP_MISMATCH", message, { reason: "RESTORE_SUPERSEDED" });

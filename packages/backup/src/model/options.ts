@@ -85,8 +85,7 @@ export interface RestoreOptions extends TransferOptions {
   readonly acceptSkew?: boolean | undefined;
   /**
    * Restores a backup or a moment although a restore into its cluster was unfinished at that time,
-   * or although it is unordered or incomplete. Below feature level 12, it also accepts that the
-   * keyspaces serve during the restore. @default false
+   * or although it is unordered or incomplete. @default false
    */
   readonly acceptPartial?: boolean | undefined;
   /**

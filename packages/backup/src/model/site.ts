@@ -21,7 +21,7 @@ export interface CurrentSite {
    */
   readonly addresses: readonly string[];
   readonly runs: readonly string[];
-  /** The uptime of the responding node; 0 for releases up to 0.3.0. */
+  /** The uptime of the responding node. */
   readonly uptimeMs: number;
   /** A value that changes whenever a keyspace is created or dropped. */
   readonly keyspaces: string;
@@ -85,9 +85,7 @@ export async function findOriginal(
   earlier: readonly string[],
 ): Promise<string | undefined> {
   const others = earlier.filter((address) => !site.addresses.includes(address));
-  // Earlier releases report no runs. Their nodes are not probed, because a member that answers
-  // under a second address would be mistaken for the original.
-  if (others.length === 0 || site.runs.length === 0) return undefined;
+  if (others.length === 0) return undefined;
   const probe = calls.connection.openProbe(PROBE_MS);
   if (probe === undefined) return undefined;
   const request = { clusterId: site.clusterId, except: site.addresses.join() };

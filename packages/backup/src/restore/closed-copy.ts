@@ -8,7 +8,7 @@ import { BackupError } from "../model/errors.js";
 import { checksumOf } from "../model/manifest.js";
 import type { RestoreOptions } from "../model/options.js";
 import { progressKeyspaceOfCopy } from "../model/progress-keyspaces.js";
-import { BATCHES_PER_CHECKPOINT, canClose, RestoreProgress } from "./restore-progress.js";
+import { BATCHES_PER_CHECKPOINT, RestoreProgress } from "./restore-progress.js";
 import type { Chosen, RestoreSource } from "./restore-source.js";
 import { currentKeyspaces, hasKeys, newestKeyspace } from "./restore-target.js";
 
@@ -53,7 +53,6 @@ export class ClosedCopy {
   ): Promise<ClosedCopy | undefined> {
     const { into, existing, resume, ttl = "deadline" } = options;
     if (into === undefined || existing !== undefined) return undefined;
-    if (!(await canClose(calls, options))) return undefined;
     const version = moment === undefined ? manifest.id : [manifest.clusterId, moment.restoredAt];
     const copy = new ClosedCopy(calls, into, {
       // `ttl` decides which expired keys the run has left out before its position.

@@ -12,12 +12,7 @@ import {
 import { toRestoredKey } from "./restore-changes.js";
 import { checkLimits, type PlannedWrites } from "./restore-limits.js";
 import { endWrites, inspectTarget, RestorePipeline } from "./restore-pipeline.js";
-import {
-  BATCHES_PER_CHECKPOINT,
-  type Checkpoint,
-  canClose,
-  NO_PROGRESS,
-} from "./restore-progress.js";
+import { BATCHES_PER_CHECKPOINT, type Checkpoint, NO_PROGRESS } from "./restore-progress.js";
 import {
   type AccessPlan,
   checkRoles,
@@ -90,8 +85,6 @@ async function prepare(job: Job) {
   const { settings } = source;
   checkComplete(source, plan, options);
   const weaker = protectionWarnings(settings, cluster, options.encryption);
-  // Keyspaces that an interrupted run has left open are best completed.
-  if (resumed === undefined) await canClose(calls, options);
   const access = await planAccess(calls, settings, cluster.status, {
     access: options.access,
     isWholeCluster: plan.isWholeCluster,
@@ -165,11 +158,8 @@ async function write(job: Job, access: AccessPlan, writer: SteppedWriter) {
   let keptAccess = access.mode && (await restoreAccess(calls, access));
   await job.pipeline.raiseRevisions();
   await target.begin(resumed !== undefined);
-  // An application's write may have been under way as the keyspaces closed, and below feature
-  // level 12 they stay open. Its value is newer than the backup's.
-  const onlyAbsent = true;
   // An attempt takes one step for its keys and one for its fence.
-  const fence = { run: writer.position.run, step: writer.position.step + 2, onlyAbsent };
+  const fence = { run: writer.position.run, step: writer.position.step + 2 };
   const progress = { ...(resumed ?? NO_PROGRESS), fence };
   // The reset checkpoint is saved first. Once a dropped keyspace has been created again, nothing
   // would show that the old checkpoint is invalid.
@@ -178,7 +168,9 @@ async function write(job: Job, access: AccessPlan, writer: SteppedWriter) {
   progress.newestKeyspace ??= await newestKeyspace(calls, plan.keyspaces);
   // The moment is recorded before the first key, so that a resumed run cannot choose another.
   await save(job, progress);
-  await writer.step(changes(job, progress), { onlyAbsent });
+  // An application's write may have been under way as the keyspaces closed, and a restore that an
+  // earlier release began may have left them open. Its value is newer than the backup's.
+  await writer.step(changes(job, progress), { onlyAbsent: true });
   await endWrites(writer);
   await save(job, progress);
   await checkUndropped(calls, plan.keyspaces, progress.newestKeyspace);

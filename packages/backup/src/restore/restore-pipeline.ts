@@ -16,7 +16,7 @@
  */
 
 import type { ClusterCapacity, GetStatusResponse, KeyspaceQuota } from "@titan/proto";
-import type { ClusterCalls } from "../model/cluster-calls.js";
+import { type ClusterCalls, checkLevel } from "../model/cluster-calls.js";
 import { mismatch, partlyRestored, superseded } from "../model/errors.js";
 import type { RestoreOptions, RestoreResult } from "../model/options.js";
 import { latestNodeTime, revisionFloorOf, savedRevision } from "./restore-revisions.js";
@@ -116,6 +116,7 @@ export class RestorePipeline {
 export async function inspectTarget(calls: ClusterCalls): Promise<TargetCluster> {
   const aheadOf = (timeMs = calls.wallMs()): number =>
     Math.abs(timeMs - calls.wallMs()) < MIN_SKEW_MS ? 0 : timeMs - calls.wallMs();
+  await checkLevel(calls);
   // An empty write checks that the caller has permission.
   const probe = { keyspace: "", entries: [], withCapacity: true };
   const { maxSiblingBytes = 0, capacity } = await calls.read("restoreEntries", probe);

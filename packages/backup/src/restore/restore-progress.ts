@@ -8,8 +8,7 @@
 
 import { type ClusterCalls, hasReason } from "../model/cluster-calls.js";
 import { isClientError } from "../model/connection.js";
-import { BackupError, mismatch } from "../model/errors.js";
-import type { RestoreOptions } from "../model/options.js";
+import { BackupError, clusterTooOld } from "../model/errors.js";
 
 export interface Checkpoint {
   /** The number of the backup's entries that have been processed, whether selected or not. */
@@ -26,10 +25,9 @@ export interface Checkpoint {
   newestKeyspace?: number | undefined;
   /**
    * The writer's run number, and the last step that an attempt may have used; see
-   * `stepped-writer.ts`. Absent in the checkpoints of releases up to 0.2.0. `onlyAbsent` is for an
-   * earlier release that resumes the restore.
+   * `stepped-writer.ts`. Absent in the checkpoints of releases up to 0.2.0.
    */
-  fence?: { run: number; step: number; onlyAbsent: boolean } | undefined;
+  fence?: { run: number; step: number } | undefined;
 }
 
 export const NO_PROGRESS: Readonly<Checkpoint> = { position: 0, keys: 0, bytes: 0, expired: 0 };
@@ -49,7 +47,7 @@ export class RestoreProgress<Saved extends object = Checkpoint> {
   }
 
   /**
-   * Creates the keyspace. From feature level 12 on, the same step closes `keyspaces`.
+   * Creates the keyspace, and closes `keyspaces` in the same step.
    * @throws ClientError
    */
   async create(keyspaces: readonly string[]): Promise<void> {
@@ -107,21 +105,10 @@ export class RestoreProgress<Saved extends object = Checkpoint> {
   }
 }
 
-/** @returns undefined if the cluster cannot close keyspaces, because it is below feature level 12 */
-async function nextKeyspaceId(calls: ClusterCalls): Promise<number | undefined> {
-  return (await calls.read("restoreEntries", WITH_KEYSPACES)).current?.nextId;
-}
-
-/**
- * Whether the cluster can close the keyspaces of a restore.
- * @throws BackupError `BACKUP_MISMATCH` if it cannot, unless `options` accept that
- */
-export async function canClose(calls: ClusterCalls, options: RestoreOptions): Promise<boolean> {
-  if ((await nextKeyspaceId(calls)) !== undefined) return true;
-  if (options.acceptPartial === true) return false;
-  throw mismatch(
-    "below feature level 12, the keyspaces would serve a part of their keys during the restore: finish the upgrade, or keep applications away and pass --accept-partial",
-  );
+async function nextKeyspaceId(calls: ClusterCalls): Promise<number> {
+  const nextId = (await calls.read("restoreEntries", WITH_KEYSPACES)).current?.nextId;
+  if (nextId === undefined) throw clusterTooOld();
+  return nextId;
 }
 
 export function restoreStateOf(error: unknown): string | undefined {

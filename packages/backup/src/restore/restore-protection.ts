@@ -99,7 +99,7 @@ async function obstacleToEnabling(
 ): Promise<string | undefined> {
   if (checkRules.length === 0) return "it restores no users";
   const { lockout } = await calls.read("importAccess", { rules: NOTHING, checkRules });
-  if (lockout !== "") return lockout ?? "the cluster runs an older release";
+  if (lockout !== "") return lockout;
   const down = cluster?.nodes.find(({ reachable }) => !reachable);
   return down && `node ${down.node?.nodeId} is not responding and would remain unprotected`;
 }

@@ -154,8 +154,7 @@ export class RestoreTarget {
     const defaultTtlMs = this.#plan.keyspaces.find((one) => one.name === name)?.defaultTtlMs;
     const current = present.find((one) => one.name === name)?.defaultTtlMs;
     if (!defaultTtlMs || current !== 0) return;
-    // The keyspace is empty, so no open collection could take the TTL at a low feature level.
-    await this.#calls.write("alterKeyspace", { name, defaultTtlMs, force: true });
+    await this.#calls.write("alterKeyspace", { name, defaultTtlMs });
   }
 
   #compareKind(saved: BackupKeyspace, present: Keyspace): void {

@@ -28,16 +28,13 @@ export async function* standbyDifferences(
   isEmpty = false,
 ): AsyncGenerator<KeyChanges> {
   const { sources } = await calls.read("getStandby", { withNodes: true });
-  const present = sources ? [] : (await calls.read("listKeyspaces", {})).keyspaces;
   // Unchanged keys can be skipped only in keyspaces that keep their data. One that the primary has
-  // dropped and recreated is about to be emptied. Older servers do not report which those are, so they
-  // are sent the unchanged keys too.
+  // dropped and recreated is about to be emptied.
   const staying = new Set(["default"]);
   const targets = keyspaces.map((saved) => {
-    const { id, name, quorum } = saved;
+    const { id, name } = saved;
     if (sources?.keyspaces.some((one) => one.id === id && one.name === name)) staying.add(name);
-    const mayStay = present.some((one) => one.name === name && !one.quorum === !quorum);
-    const exists = !isEmpty && (staying.has(name) || mayStay);
+    const exists = !isEmpty && staying.has(name);
     // Every key was written to a majority of replicas, so reading from any majority finds it.
     return { saved, name, exists, isDegraded: true };
   });

@@ -7,7 +7,7 @@
 import { randomHex } from "@titan/platform";
 import type { GetStandbyResponse, StandbyCatalog, StandbyProgress } from "@titan/proto";
 import type { FeedIdentity } from "../continuous/types.js";
-import type { ClusterCalls } from "../model/cluster-calls.js";
+import { type ClusterCalls, checkLevel } from "../model/cluster-calls.js";
 import { mismatch } from "../model/errors.js";
 import { isEverything } from "../model/options.js";
 import { type KeyChanges, SteppedWriter } from "../restore/stepped-writer.js";
@@ -72,6 +72,7 @@ export class StandbyTerm {
     const term = seen.term + 1;
     const holder = randomHex(calls.random, HOLDER_DIGITS);
     return async () => {
+      await checkLevel(calls);
       const { progress } = await calls.write("claimStandby", { term, holder, promoting });
       return new StandbyTerm(calls, term, progress);
     };

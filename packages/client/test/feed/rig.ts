@@ -39,6 +39,7 @@ export class Rig {
   /** Runs before each call, and may delay it or fail it. */
   onCall: ((method: string) => unknown) | undefined;
   clusterId = "cluster-1";
+  featureLevel: number | undefined = 12;
   address = "primary:7420";
   /** The addresses at which other copies of the cluster answer. */
   readonly reachable = new Set<string>();
@@ -100,7 +101,7 @@ export class Rig {
         return done;
       },
     };
-    const done = followBackup(this.#client(), this.storage, {
+    const done = followBackup(this.client(), this.storage, {
       signal: stopping.signal,
       onProgress: (progress) => {
         follower.progress = progress;
@@ -136,7 +137,7 @@ export class Rig {
     return [...this.objects.keys()].filter((name) => pattern.test(name)).sort();
   }
 
-  #client(): BackupClient {
+  client(): BackupClient {
     const handlers: Record<string, Handler> = {
       getClusterMap: () => ({
         clusterId: this.clusterId,
@@ -152,6 +153,7 @@ export class Rig {
       }),
       getStatus: () => ({
         cluster: {
+          featureLevel: this.featureLevel,
           nodes: [],
           backups: {
             continuous: this.reports
@@ -160,6 +162,7 @@ export class Rig {
           },
         },
       }),
+      getStandby: () => ({ standby: {}, term: 0, holder: "" }),
       listQuotas: () => ({ quotas: [] }),
       exportAccess: () => ({ rules: new Uint8Array(0) }),
       renewPins: () => ({ pins: [] }),
