@@ -6,8 +6,8 @@ SUITE=$(cd "$(dirname "$0")" && pwd)
 CHECKOUT=$(cd "$SUITE/../.." && pwd)
 ALL_STEPS=(build kubernetes systemd template docker compose upgrade-{kubernetes,systemd,compose} dockerfile)
 # The last release, from which the scenarios upgrade.
-RELEASE_VERSION=0.8.0
-RELEASE_COMMIT=9f12b701c
+RELEASE_VERSION=0.9.0
+RELEASE_COMMIT=3c949a7d0
 source "$SUITE/host/system.sh"
 source "$SUITE/host/images.sh"
 source "$SUITE/host/disk.sh"

@@ -18,7 +18,7 @@ export const HELP = `Runs whole clusters under faults, in virtual time. See docs
   pnpm sim --planted        search for every planted bug and print a table; --minutes limits each
   pnpm sim --scale 100x1024 measure the upkeep of so many nodes and shards; or a list of sizes
   pnpm sim --round-trips    count the round trips of everyday calls
-  pnpm sim --compare 0.8.0  find where this checkout is worse than a release or commit, in the plans of --seeds
+  pnpm sim --compare 0.9.0  find where this checkout is worse than a release or commit, in the plans of --seeds
 
   --quorum                  use quorum scenarios; with --planted, only their bugs
   --transactions            the same for cross-shard transactions

@@ -78,14 +78,6 @@ const LATE_LIVE_PAGES = {
     return result;`,
 };
 
-/** The same, for the sources of 0.8.0. */
-const LATE_LIVE_PAGES_OF_LAST_RELEASE = {
-  ...LATE_LIVE_PAGES,
-  before: "ids = result.rows",
-  after: `if (Math.random() < 0.5) await new Promise((resolve) => setTimeout(resolve, 200));
-    ids = result.rows`,
-};
-
 /**
  * Shrinks the pages and files of continuous backups, so that even a few changes span several. Progress
  * runs keep the size of pages, since they measure pauses and each page costs a round trip.
@@ -152,7 +144,7 @@ function bundlePatched(name: string, root: string, bug?: PlantedBug): Promise<st
     FIXED_HASH_FACTORS,
     NO_RESERVATIONS,
     EARLY_TRIM,
-    root === ROOT ? LATE_LIVE_PAGES : LATE_LIVE_PAGES_OF_LAST_RELEASE,
+    LATE_LIVE_PAGES,
     ...SMALL_DELTAS,
     ...SMALL_TABLES,
     ...changesOf(bug),

@@ -4,9 +4,7 @@
 export { Bitcask } from "@titan/bitcask";
 export { isClientError, TitanClient } from "@titan/client";
 export * as backups from "@titan/client/backup";
-// A named export that the last release lacks would fail its bundle.
-export * as collections from "@titan/collections";
-export { openCollection } from "@titan/collections";
+export { live, openCollection } from "@titan/collections";
 export { openQueue } from "@titan/collections/queue";
 export { startNode } from "@titan/node";
 export { RaftHost } from "@titan/raft";

@@ -123,8 +123,7 @@ async function reportedForks({ nodes }: SimCluster): Promise<SimNode[]> {
   for (const node of nodes) {
     const { cluster } = await ask(node, (sdk) => sdk.status());
     const own = cluster?.nodes.find(({ nodeId }) => nodeId === node.id);
-    // The last release's SDK returns sentences, and this one objects.
-    if (JSON.stringify(own?.troubles ?? []).includes("forked")) forked.push(node);
+    if (own?.troubles.some(({ kind }) => kind?.startsWith("forked"))) forked.push(node);
   }
   return forked;
 }

@@ -1,13 +1,11 @@
 /**
- * The operator of an upgrade run, who follows `docs/operate/upgrade.md`: checks the level,
- * pauses the balancer, upgrades
+ * The operator of an upgrade run, who follows `docs/operate/upgrade.md`: pauses the balancer, upgrades
  * some or all nodes one at a time, steps back to the last release, upgrades all nodes and resumes the
  * balancer. The clients call at each step. Unlike a careful operator, this one does not wait for
  * faults to end.
  */
 import { sample } from "@titan/testkit/transactions";
 import type { TestRandom } from "@titan/testkit/world";
-import { LOWEST_LEVEL } from "../../node/src/model/map/feature-level.js";
 import { SimClient } from "./cluster/sim-client.js";
 import type { SimCluster } from "./cluster/sim-cluster.js";
 import type { SimNode } from "./cluster/sim-node.js";
@@ -77,10 +75,6 @@ export class Upgrade {
 
   async #upgradeAndStepBack(): Promise<void> {
     const cluster = this.#cluster;
-    // The last release founds a cluster without a level, which its balancer then raises.
-    const hasLevel = (): boolean => (cluster.replicas.map?.featureLevel ?? 0) >= LOWEST_LEVEL;
-    if (!(await cluster.until(hasLevel, this.#faultsMs + STEP_WITHIN_MS)))
-      cluster.world.fail("starts", `the last release does not reach level ${LOWEST_LEVEL}`);
     await this.#setBalancer("paused");
     this.#firstLevel = cluster.replicas.map?.featureLevel;
     cluster.installsLastRelease = false;

@@ -38,7 +38,7 @@ test.each([
   ["--seed 1 --workloads lock", /locks/],
   ["--seed 1 --plant nothing", /log-is-not-synced/],
   ["--sed 1", /--sed/],
-  ["--seed 1 --build 0.8.0", /need --compare/],
+  ["--seed 1 --build 0.9.0", /need --compare/],
 ])("the invalid simulator command line %s is refused", (words, message) => {
   expect(() => parseArguments(words.split(" "))).toThrow(message);
 });

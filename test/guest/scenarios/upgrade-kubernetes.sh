@@ -1,27 +1,20 @@
 # shellcheck shell=bash
-# Installs the last release's chart as its guide did, without protection, and upgrades it.
+# Installs the last release's chart without protection, and upgrades it.
 source "$INSIDE/kubernetes/pods.sh"
 
 install_release() {
   echo 'image: {repository: registry.example.com/titan}' >values.yaml
-  echo 'settings: {shards: auto}' >>values.yaml
+  echo 'insecure: true' >>values.yaml
   helm install titan "$RELEASE/deploy/helm/titan" --namespace titan --create-namespace \
     --values values.yaml --wait
   kubectl config set-context --current --namespace titan
   kubectl exec titan-0 -- titan put greeting hello
 }
 
-refuses_upgrade() {
-  pod_ids >pods.before
-  fails_with 'insecure: true' helm upgrade titan deploy/helm/titan --values values.yaml
-  fails_with 'insecure: true' helm upgrade titan deploy/helm/titan --reuse-values
-  pod_ids | diff pods.before -
-}
-
 upgrade() {
   local commands
   commands=$(block kubernetes 'helm upgrade')
-  echo 'insecure: true' >>values.yaml
+  pod_ids >pods.before
   under_writes "$commands"
   pod_ids >pods.after
   exits_with 1 grep --file=pods.before pods.after
@@ -33,6 +26,5 @@ upgrade() {
 require "Kubernetes starts" start_kubernetes
 kubectl get pods --namespace=titan --watch &
 require "the last release installs" install_release
-check "an upgrade without protection fails before it touches a pod" refuses_upgrade
-check "with insecure, it upgrades under writes" upgrade
+check "it upgrades under writes" upgrade
 finish

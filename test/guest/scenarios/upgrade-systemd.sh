@@ -11,12 +11,12 @@ install_release() {
   useradd --system titan
   cp "$RELEASE/deploy/systemd/titan-node.service" /etc/systemd/system/
   echo TITAN_API_ADDR=127.0.0.1:7460 >/etc/default/titan
+  echo TITAN_INSECURE=true >>/etc/default/titan
   restart_with "$SETTINGS"
   eventually http 7460 greeting --request PUT --data-binary hello
 }
 
-start_with_variable() {
-  echo TITAN_INSECURE=true >>/etc/default/titan
+serves_again() {
   systemctl restart titan-node
   eventually has_greeting
 }
@@ -32,9 +32,6 @@ replace_packages() {
 }
 
 require "the last release serves" install_release
-check "it tolerates the variable" start_with_variable
 require "the packages are replaced" replace_packages
-sed --in-place /TITAN_INSECURE/d /etc/default/titan
-check "without the variable, the start fails" refuses "$SETTINGS"
-check "with it, the node serves its data without titan init" start_with_variable
+check "the node serves its data without titan init" serves_again
 finish

@@ -2,20 +2,15 @@
 
 import { KvError } from "../model/kv/kv-error.js";
 import type { ClusterMap } from "../model/map/cluster-map.js";
-import { FEATURE_LEVELS, requiredLevel } from "../model/map/feature-level.js";
+import { refusalUntilRaised } from "../model/map/feature-level.js";
 import type { WriteId } from "../shard/commands/definition.js";
 import { namedStampOf } from "../shard/commands/session-id.js";
 import type { ClusterView } from "./shard-routes.js";
 
-/** Returns `SESSION_EXPIRED` if the cluster must not open this session. */
+/** Returns `SESSION_EXPIRED` if the cluster must not open this session, or `NO_LEADER` if it cannot yet. */
 export function refusalOfNamed(map: ClusterMap, sessionId: Uint8Array): KvError | undefined {
-  if (requiredLevel(map) < FEATURE_LEVELS.namedSessions) {
-    // An earlier release also gives this code without a stamp, and the client then opens a session.
-    const message = "not all nodes support named sessions yet: this write was not done";
-    // The level marks this refusal as a weaker one than theirs, since the map may be outdated.
-    const metadata = { feature_level: String(requiredLevel(map)) };
-    return new KvError({ code: "SESSION_EXPIRED", message, metadata });
-  }
+  const early = refusalUntilRaised(map);
+  if (early !== undefined) return early;
   // A promoted standby has the writes of its primary, but not their sessions.
   const promotedAtMs = map.promotion?.atMs;
   if (promotedAtMs === undefined || namedStampOf(sessionId) > promotedAtMs) return undefined;

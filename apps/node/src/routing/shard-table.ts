@@ -5,7 +5,6 @@ import { hashTagOfRange } from "@titan/ring";
 import { DEFAULT_KEYSPACE } from "../model/kv/keyspace.js";
 import { KvError, shownName, starting } from "../model/kv/kv-error.js";
 import type { ClusterMap, MapKeyspace } from "../model/map/cluster-map.js";
-import { requiredLevel } from "../model/map/feature-level.js";
 import { layoutOf, type ShardLayout } from "../model/map/shard-layout.js";
 import type { ClusterView } from "./shard-routes.js";
 
@@ -41,10 +40,6 @@ export class ShardTable {
 
   get clusterId(): string {
     return this.#view.map.clusterId;
-  }
-
-  get requiredLevel(): number {
-    return requiredLevel(this.#view.map);
   }
 
   get count(): number {

@@ -129,7 +129,11 @@ describe("the balancer", () => {
     ["down", /node n2, which has a replica of shard 0, is not responding/],
     [{ version: "2" }, /finish the upgrade first/],
     [
-      { troubles: [{ shard: 0, meaning: "shard 0 is damaged on this node: x" }] },
+      {
+        troubles: [
+          { kind: "damaged-replica", shard: 0, meaning: "shard 0 is damaged on this node: x" },
+        ],
+      },
       /n2 reports that shard 0 is damaged/,
     ],
     [{ divergent: [{ shard: 0, node: 2 }] }, /on node n2 differs/],

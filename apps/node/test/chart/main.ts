@@ -167,7 +167,6 @@ async function checkProtection(): Promise<void> {
   for (const values of [SECURED, EVERYTHING, required, certificates]) {
     assert.doesNotMatch(await renderExactly(values), /insecure/i);
   }
-  // The chart of 0.8.0 can make the statement only through `env`.
   const stated = variable("TITAN_INSECURE", "true");
   for (const values of [{ insecure: true }, stated, { insecure: true, ...stated }]) {
     const statements = (await renderExactly(values)).match(/\w*insecure.*\s+.*/gi);

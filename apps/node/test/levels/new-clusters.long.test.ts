@@ -1,6 +1,6 @@
-/** Clusters that are created with this release, alone or beside the last one, on real processes. */
+/** Clusters that are created by this release and the last one together, on real processes. */
 import { expect } from "vitest";
-import { FEATURE_LEVEL, LOWEST_LEVEL } from "../../src/model/map/feature-level.js";
+import { LOWEST_LEVEL } from "../../src/model/map/feature-level.js";
 import { withNodes } from "../cluster/support/nodes.js";
 import { lastRelease } from "../releases/install-release.mjs";
 import { testWith } from "../releases/release-test.js";
@@ -16,45 +16,19 @@ function withFounders(ids: readonly string[], body: (cluster: NodeProcesses) => 
   });
 }
 
-test(
-  "a new cluster starts at the highest level, and the last release cannot join it",
-  () =>
-    withFounders(["n1"], async (cluster) => {
-      await cluster.start("this", "n1");
-      expect(cluster.levelOf("n1")).toBe(FEATURE_LEVEL);
-      await expect(cluster.join("last", "n2", "n1")).rejects.toThrow(
-        "node n2 runs an earlier release than the cluster",
-      );
-      expect((await cluster.client("n1").status()).cluster?.nodes).toHaveLength(1);
-    }),
-  TIMEOUT_MS,
-);
-
-test(
-  "a cluster that this release creates with the last one has their common level until all are upgraded",
-  () =>
+test.each([
+  ["this", "last"],
+  ["last", "this"],
+] as const)(
+  "%s release creates a cluster with the other one, and admits a node of it",
+  (first, second) =>
     withFounders(["n1", "n2"], async (cluster) => {
-      await Promise.all([cluster.start("this", "n1"), cluster.start("last", "n2")]);
+      await Promise.all([cluster.start(first, "n1"), cluster.start(second, "n2")]);
       const values = await putKeys(cluster.client("n1"), "key", 10);
       await expectValues(cluster.client("n2"), values);
       expect([cluster.levelOf("n1"), cluster.levelOf("n2")]).toEqual([LOWEST_LEVEL, LOWEST_LEVEL]);
-      await cluster.stop("n2");
-      await cluster.start("this", "n2");
-      await cluster.untilLevel(FEATURE_LEVEL, "n1", "n2");
-    }),
-  TIMEOUT_MS,
-);
-
-test(
-  "the first map of the last release, which has no level, is refused until that node is upgraded",
-  () =>
-    withFounders(["n1", "n2"], async (cluster) => {
-      const [first, second] = [cluster.start("last", "n1"), cluster.start("this", "n2")];
-      await Promise.all([first, expect(second).rejects.toThrow("node n1 runs an earlier release")]);
-      await cluster.stop("n1");
-      await cluster.start("this", "n1", "n2");
-      await cluster.untilLevel(FEATURE_LEVEL, "n1", "n2");
-      await expectValues(cluster.client("n2"), await putKeys(cluster.client("n1"), "key", 10));
+      await cluster.join(second, "n3", "n1");
+      expect((await cluster.client("n1").status()).cluster?.nodes).toHaveLength(3);
     }),
   TIMEOUT_MS,
 );

@@ -32,17 +32,23 @@ export class NodeProcesses implements AsyncDisposable {
   async start(release: Release, ...ids: readonly string[]): Promise<void> {
     const list = this.peers.map(({ id, grpcAddr, raftAddr }) => `${id}@${grpcAddr}@${raftAddr}`);
     const flags = ["--peers", list.join(",")];
-    await Promise.all(ids.map((id) => this.#run(release, this.#peer(id), flags)));
+    await Promise.all(ids.map((id) => this.#run(release, this.peer(id), flags)));
   }
 
   /** Starts a further node, which joins through `seed`. @throws as `start` */
   async join(release: Release, id: string, seed: string): Promise<void> {
     const [self] = (await this.#nodes.peers([id])) as [StaticPeer];
-    await this.#run(release, self, ["--join", this.#peer(seed).grpcAddr]);
+    await this.#run(release, self, ["--join", this.peer(seed).grpcAddr]);
   }
 
   async stop(...ids: readonly string[]): Promise<void> {
     await Promise.all(ids.map(async (id) => this.#processes.get(id)?.terminate()));
+  }
+
+  peer(id: string): StaticPeer {
+    const peer = this.peers.find((one) => one.id === id);
+    if (peer === undefined) throw new Error(`there is no node ${id}`);
+    return peer;
   }
 
   outputOf(id: string): string {
@@ -50,8 +56,8 @@ export class NodeProcesses implements AsyncDisposable {
   }
 
   client(...ids: readonly string[]): TitanClient {
-    const endpoints = ids.map((id) => this.#peer(id).grpcAddr);
-    const options = { endpoints, discovery: false, timeoutMs: WAIT_MS, exactlyOnce: true };
+    const endpoints = ids.map((id) => this.peer(id).grpcAddr);
+    const options = { endpoints, discovery: false, timeoutMs: WAIT_MS };
     const client = new TitanClient(options);
     this.#clients.push(client);
     return client;
@@ -87,12 +93,6 @@ export class NodeProcesses implements AsyncDisposable {
     this.#processes.set(id, process);
     process.start();
     await process.listening();
-  }
-
-  #peer(id: string): StaticPeer {
-    const peer = this.peers.find((one) => one.id === id);
-    if (peer === undefined) throw new Error(`there is no node ${id}`);
-    return peer;
   }
 }
 

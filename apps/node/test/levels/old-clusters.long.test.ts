@@ -1,51 +1,60 @@
-/**
- * Clusters below feature level 11, on real processes. The last release keeps such a cluster at its
- * level while the balancer is paused, so it plays the nodes of earlier releases.
- */
+/** Clusters below feature level 12, on real processes. Their balancer is paused. */
 import { join } from "node:path";
 import { backup, readBackup } from "@titan/client/backup";
 import { diagnose } from "@titan/client/doctor";
 import { withTemporaryDirectory } from "@titan/testkit";
 import { expect } from "vitest";
-import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
+import { LOWEST_LEVEL } from "../../src/model/map/feature-level.js";
 import { lastRelease } from "../releases/install-release.mjs";
 import { testWith } from "../releases/release-test.js";
 import { expectValues, putKeys, withProcessesOf } from "./node-processes.js";
+import { answerAsOldNode, joinAsOldNode, listenAsOldNode } from "./old-node.js";
 
 const test = testWith(lastRelease());
 const TIMEOUT_MS = 900_000;
-const [NO_LEVEL, LEVEL_3, LEVEL_6] = ["e77ed7d", "2b353c36", "9eb556e5"];
-const OLD_CLUSTER = /runs an earlier release, and the cluster is below feature level 11.*0\.8\.0/;
-const NEWER_LAYOUT = /has layout 4.*run a newer titan-node; nothing was changed/;
+const [NO_LEVEL, LEVEL_6, LEVEL_11] = ["e77ed7d", "9eb556e5", "9f12b701c"];
+const OLD_CLUSTER =
+  /runs an earlier release, and the cluster is below feature level 12\. First run 0\.9\.0.*or stop all nodes/;
+const IDENTITY_FILES = ["node.json", "cluster-map.json"];
 
 test(
-  "an old node that returns is sent nothing, and has all writes once it is upgraded",
+  "a stopped cluster takes writes at once, and stays paused",
   () =>
-    withProcessesOf(LEVEL_6, async (cluster, recorded) => {
-      // Neither the paused balancer nor the dead member holds the level back.
-      await cluster.start("this", "n1", "n2");
-      await cluster.untilLevel(FEATURE_LEVEL, "n1", "n2");
+    withProcessesOf(LEVEL_11, async (cluster, recorded) => {
+      await cluster.start("this", "n1", "n2", "n3");
+      const client = cluster.client("n1", "n2", "n3");
+      const added = await putKeys(client, "added", 20);
+      await expectValues(client, { ...recorded.values["default"], ...added });
+      await cluster.untilLevel(LOWEST_LEVEL, "n1", "n2", "n3");
       expect(cluster.fileOf("n1", "cluster-map.json")).toContain('"isBalancerPaused":true');
+    }),
+  TIMEOUT_MS,
+);
+
+test.each([LEVEL_6, LEVEL_11])(
+  "a dead member of %s is sent nothing if it returns as it was, and has all writes once it is upgraded",
+  (commit) =>
+    withProcessesOf(commit, async (cluster, recorded) => {
+      await cluster.start("this", "n1", "n2");
       const client = cluster.client("n1", "n2");
       const before = await putKeys(client, "before", 100);
+      await cluster.untilLevel(LOWEST_LEVEL, "n1", "n2");
 
-      // The old node would not start if it could ask the others for their map.
-      await cluster.stop("n1", "n2");
-      await cluster.start("last", "n3");
-      await cluster.start("this", "n1", "n2");
+      const old = await listenAsOldNode(cluster, "n3");
       const during = await putKeys(client, "during", 100);
-      await cluster.until("doctor names the old node", async () => {
-        const diagnosis = diagnose([{ kind: "status", status: await client.status() }]);
-        return JSON.stringify(diagnosis).includes("refuses node n3, which runs an earlier release");
-      });
-      expect(cluster.outputOf("n1")).toContain("a member that runs an earlier release was refused");
-      const stale = { consistency: "stale" } as const;
-      const missed = ["late-0", ...Object.keys(before), ...Object.keys(during)];
-      expect(new Set(await cluster.client("n3").getMany(missed, stale))).toEqual(
-        new Set([undefined]),
+      await cluster
+        .until("doctor names the old node", async () => {
+          const diagnosis = diagnose([{ kind: "status", status: await client.status() }]);
+          return JSON.stringify(diagnosis).includes("node n3, which runs an earlier release");
+        })
+        .finally(() => old.close());
+      expect(cluster.outputOf("n1") + cluster.outputOf("n2")).toContain(
+        "an earlier release was refused: start it with the release of this node",
       );
-      await cluster.stop("n3");
-      expect(cluster.levelOf("n3")).toBe(recorded.level);
+      expect(old.received).toEqual([]);
+      await expect(joinAsOldNode(cluster, "n3", "n1")).rejects.toThrow(
+        "an earlier release than the cluster: start it with the release that the other nodes run",
+      );
 
       await cluster.start("this", "n3");
       await cluster.until("n3 leads all shards", async () => {
@@ -62,13 +71,28 @@ test(
 );
 
 test(
-  "beside running old nodes, a member does not start and no node joins, and nothing changes",
+  "beside a running node of 0.8.0, a member does not start and no node joins, and nothing changes",
   () =>
-    withProcessesOf(LEVEL_3, async (cluster, recorded) => {
-      await cluster.start("last", "n1", "n2");
-      const identity = cluster.fileOf("n3", "node.json");
+    withProcessesOf(LEVEL_11, async (cluster) => {
+      await using _old = await answerAsOldNode(cluster, "n1");
+      const files = () => IDENTITY_FILES.map((name) => cluster.fileOf("n3", name));
+      const before = files();
       await expect(cluster.start("this", "n3")).rejects.toThrow(OLD_CLUSTER);
-      expect(cluster.fileOf("n3", "node.json")).toBe(identity);
+      expect(files()).toEqual(before);
+      await expect(cluster.join("this", "n4", "n1")).rejects.toThrow(OLD_CLUSTER);
+    }),
+  TIMEOUT_MS,
+);
+
+test(
+  "the same holds beside nodes of the last release, until they have raised the level",
+  () =>
+    withProcessesOf(LEVEL_11, async (cluster, recorded) => {
+      await cluster.start("last", "n1", "n2");
+      const files = () => IDENTITY_FILES.map((name) => cluster.fileOf("n3", name));
+      const before = files();
+      await expect(cluster.start("this", "n3")).rejects.toThrow(OLD_CLUSTER);
+      expect(files()).toEqual(before);
       await cluster.start("last", "n3");
       const client = cluster.client("n1");
       await expectValues(client, recorded.values["default"]);
@@ -76,10 +100,11 @@ test(
       await expect(cluster.join("this", "n4", "n1")).rejects.toThrow(OLD_CLUSTER);
       const { nodes } = (await client.status()).cluster ?? {};
       expect(nodes?.map(({ nodeId }) => nodeId)).toEqual(["n1", "n2", "n3"]);
+      expect(cluster.levelOf("n1")).toBe(11);
 
       // This is the way that the refusal names.
       await client.admin.resumeBalancer();
-      await cluster.untilLevel(11, "n1", "n2", "n3");
+      await cluster.untilLevel(LOWEST_LEVEL, "n1", "n2", "n3");
       await cluster.join("this", "n4", "n1");
       await cluster.stop("n3");
       await cluster.start("this", "n3");
@@ -89,8 +114,8 @@ test(
   TIMEOUT_MS,
 );
 
-test.each([NO_LEVEL, LEVEL_6])(
-  "a lone survivor of %s serves stale reads and a backup, and cannot go back",
+test.each([NO_LEVEL, LEVEL_6, LEVEL_11])(
+  "a lone survivor of %s serves stale reads and a backup, and locks out releases before 0.9.0",
   (commit) =>
     withProcessesOf(commit, async (cluster, recorded) => {
       await cluster.start("this", "n2");
@@ -114,26 +139,7 @@ test.each([NO_LEVEL, LEVEL_6])(
 
       await cluster.stop("n2");
       expect(cluster.levelOf("n2")).toBe(recorded.level);
-      await expect(cluster.start("last", "n2")).rejects.toThrow(NEWER_LAYOUT);
-    }),
-  TIMEOUT_MS,
-);
-
-test(
-  "an upgraded node in a minority of old nodes starts, and waits for them to be upgraded",
-  () =>
-    withProcessesOf(LEVEL_3, async (cluster, recorded) => {
-      await cluster.start("this", "n3");
-      await cluster.stop("n3");
-      await cluster.start("last", "n1", "n2");
-      await cluster.start("this", "n3");
-      const added = await putKeys(cluster.client("n1"), "added", 20);
-      await expect(cluster.join("last", "n4", "n3")).rejects.toThrow("runs an earlier release");
-
-      await cluster.stop("n1", "n2");
-      await cluster.start("this", "n1", "n2");
-      await cluster.untilLevel(FEATURE_LEVEL, "n1", "n2", "n3");
-      await expectValues(cluster.client("n3"), { ...recorded.values["default"], ...added });
+      expect(JSON.parse(cluster.fileOf("n2", "node.json"))).toMatchObject({ format: 4 });
     }),
   TIMEOUT_MS,
 );

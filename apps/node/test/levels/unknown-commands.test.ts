@@ -88,6 +88,6 @@ test("no kind of command is added without a feature level that guards it", () =>
   const isKnown = (kind: number): boolean =>
     unknownFormIn(withByte(encoded(PUT), KIND_AT, kind))?.message !== `a command of kind ${kind}`;
   const kinds = Array.from({ length: 256 }, (_, kind) => kind);
-  // Every node of level 11 knows these. List a further kind once its calls check `requiredLevel`.
+  // Every node of level 12 knows these. List a further kind once its calls check `requiredLevel`.
   expect(kinds.filter(isKnown)).toEqual(kinds.slice(1, 30));
 });

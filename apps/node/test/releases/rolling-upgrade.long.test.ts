@@ -78,7 +78,7 @@ async function handOver(writer: Program, reader: Program, id: number): Promise<v
 }
 
 testWith(lastRelease())(
-  "a rolling upgrade with one step back fails no call, and is final once the level has risen",
+  "a rolling upgrade with one step back fails no call",
   { timeout: 900_000 },
   () =>
     withUpgradedCluster(async (cluster) => {
@@ -109,12 +109,6 @@ testWith(lastRelease())(
       }
       await client.admin.resumeBalancer();
       await expect.poll(levels).toEqual(nodes.map(() => FEATURE_LEVEL));
-      await use();
-
-      await expect(restart(first, "released")).rejects.toThrow(
-        "run the release that the other nodes run; nothing was changed",
-      );
-      await restart(first, "today");
       await use();
       for (const { notes, mails } of [old, today]) {
         expect(await notes.verify()).toMatchObject({ records: id, problemCount: 0 });

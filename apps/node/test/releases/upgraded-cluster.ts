@@ -55,8 +55,8 @@ export function withUpgradedCluster(
     const levels = () => nodes.map(({ id }) => storedLevel(join(directory, id)));
     const options = { endpoints: nodes.map(({ address }) => address), timeoutMs: 120_000 };
     await using client = new TitanClient(options);
-    await using oldClient = new sdk.TitanClient({ ...options, exactlyOnce: true });
-    await using plainClient = new sdk.TitanClient(options);
+    await using oldClient = new sdk.TitanClient(options);
+    await using plainClient = new sdk.TitanClient({ ...options, exactlyOnce: false });
     try {
       await cluster.listening();
       const loads = Object.entries({ client, oldClient, plainClient }).map(

@@ -8,10 +8,9 @@ import { namedId } from "../support/named-id.js";
 
 const EXPIRED = { code: "SESSION_EXPIRED", outcome: "not-applied" };
 
-test("a cluster that may have nodes of an earlier release refuses a named session without a stamp", () => {
+test("a named session has to retry until a stored map has been raised", () => {
   const refusal = refusalOfNamed({ featureLevel: 11 } as ClusterMap, namedId(1_000));
-  expect(refusal).toMatchObject(EXPIRED);
-  expect(refusal?.metadata).toEqual({ feature_level: "11" });
+  expect(refusal).toMatchObject({ code: "NO_LEADER", outcome: "not-applied" });
   expect(refusalOfNamed({ featureLevel: 12 } as ClusterMap, namedId(1_000))).toBeUndefined();
 });
 

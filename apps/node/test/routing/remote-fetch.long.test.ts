@@ -3,7 +3,6 @@ import { afterEach, expect, test, vi } from "vitest";
 import type { CallTrace } from "../../src/model/call-trace.js";
 import type { ScanAndFetch } from "../../src/model/kv/commit.js";
 import { KvError } from "../../src/model/kv/kv-error.js";
-import { FEATURE_LEVELS } from "../../src/model/map/feature-level.js";
 import type { RequestScope } from "../../src/model/request-scope.js";
 import type { PeerHandler } from "../../src/peer/peer-calls.js";
 import { servePeers } from "../../src/routing/shard-access.js";
@@ -56,7 +55,7 @@ async function open(place: keyof typeof PLACES, responseBytes = KV_LIMITS.respon
     replica: (shard: number) => (shards[shard]!.replicas.includes(1) ? replicas[shard] : undefined),
     peers: fakePeers({ call }),
   };
-  const current = { ...map, shards, featureLevel: FEATURE_LEVELS.probes };
+  const current = { ...map, shards };
   const router = routerOf(() => current, view, worlds[0]!.clock, { ...KV_LIMITS, responseBytes });
   const worldOf = (key: string) => worlds[router.shardOf(bytes(key))]!;
   const write = (key: string, value: string, ttlMs = 0) => worldOf(key).put(key, value, ttlMs);

@@ -9,6 +9,7 @@ import { SeededRandom, VirtualClock } from "@titan/raft/testing";
 import { TokenRanges } from "@titan/ring";
 import { KvError } from "../../src/model/kv/kv-error.js";
 import type { ClusterMap } from "../../src/model/map/cluster-map.js";
+import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
 import type { RequestScope } from "../../src/model/request-scope.js";
 import type { PeerHandler } from "../../src/peer/peer-calls.js";
 import { Router } from "../../src/routing/router.js";
@@ -281,6 +282,7 @@ export class FakeCluster {
     }
     this.map = {
       clusterId: "fake",
+      featureLevel: FEATURE_LEVEL,
       epoch: 1,
       replicationFactor: nodes,
       virtualNodes: 1,

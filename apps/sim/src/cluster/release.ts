@@ -20,8 +20,6 @@ type Step = (...args: unknown[]) => Promise<unknown>;
 /** A compared build has only the exports of `public-api.ts`. */
 export type Release = Omit<typeof Checkout, "partsOf"> & {
   readonly partsOf: (node: RunningNode) => ReturnType<typeof Checkout.partsOf>;
-  /** Whether its nodes need `--insecure` and `titan init`, which earlier builds do not know. */
-  readonly hasInit: boolean;
 };
 
 /** The node that each server process belongs to. */
@@ -52,10 +50,7 @@ function load(name: string): unknown {
 /** @param mode the mode of the runs, on which some patches in `bundle.ts` depend */
 export function loadRelease(path: string, mode = ""): Release {
   const source = readFileSync(path, "utf8").replaceAll(/\bSIM_MODE\b/g, JSON.stringify(mode));
-  const release = {
-    ...(loadProgram(source, path, library) as Release),
-    hasInit: source.includes("InitCluster"),
-  };
+  const release = loadProgram(source, path, library) as Release;
   shrinkFiles(release);
   watchIndexes(release);
   watchHosts(release);
@@ -64,8 +59,7 @@ export function loadRelease(path: string, mode = ""): Release {
   if (!Object.hasOwn(release, "partsOf")) return release;
   watchWrites(release);
   shortenHistories(release);
-  // Release 0.8.0 has no such sessions.
-  if (Object.hasOwn(release, "NamedSessions")) shrinkSessionTables(release);
+  shrinkSessionTables(release);
   watchVerdicts(release);
   stallRequests(release);
   delayBarriers(release);
@@ -110,10 +104,8 @@ function watchIndexes({ Bitcask }: Release): void {
     const store = await openStore(path, { ...options, onIndexDamage, ports: { ...ports, clock } });
     // A run's few keys are nearly always cached, so callers would seldom wait without these delays.
     const { random } = node.machine;
-    // In release 0.8.0, the method has a public name.
-    const name: typeof PREFETCH = (PREFETCH in store ? PREFETCH : "prefetch") as typeof PREFETCH;
-    const prefetch = store[name].bind(store);
-    store[name] = (keys) =>
+    const prefetch = store[PREFETCH].bind(store);
+    store[PREFETCH] = (keys) =>
       prefetch(keys) ??
       (random.chance(0.2) ? currentProcess().sleep(random.between(0, 20)) : undefined);
     return store;

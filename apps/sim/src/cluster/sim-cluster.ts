@@ -143,9 +143,7 @@ export class SimCluster {
     process.post(async () => {
       while (this.replicas.map === undefined) {
         await process.sleep(INIT_PAUSE_MS);
-        const founder = this.nodes.find(
-          ({ entry, release }) => entry !== "join" && release.hasInit,
-        );
+        const founder = this.nodes.find(({ entry }) => entry !== "join");
         if (founder !== undefined && (await ask(founder))) return;
       }
     });

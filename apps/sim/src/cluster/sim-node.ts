@@ -185,7 +185,7 @@ export class SimNode {
       cacheBytes: this.cluster.scenario.cacheBytes,
       ...(this.cluster.scenario.diskIndex && { index: machine.random.pick(INDEX_MODES) }),
       ...(this.zone !== "" && { zone: this.zone }),
-      ...(this.release.hasInit && { insecure: true }),
+      insecure: true,
       nodeId: this.id,
       dataDir: "/data",
       grpcAddr: this.address,

@@ -328,9 +328,7 @@ function argumentOf(query: Query, options: CallOptions): object {
 }
 
 function pageArgumentOf(query: Query, options: CallOptions): object {
-  const offset = offsetOf(query);
-  // The last release refuses the option, even with the value 0.
-  return { ...argumentOf(query, options), ...(offset > 0 && { offset }) };
+  return { ...argumentOf(query, options), offset: offsetOf(query) };
 }
 
 function offsetOf({ offset = 0, after }: Query): number {

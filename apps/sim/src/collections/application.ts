@@ -179,14 +179,8 @@ export class Application {
     return report !== undefined;
   }
 
-  /** Whether the libraries are this checkout's. The last release lacks `anyOf`, `offset` and `live`. */
-  get isCurrent(): boolean {
-    return this.#cluster.libraries === this.#cluster.releases.checkout;
-  }
-
   anyQuery({ random }: SimClient, mayUseRank: boolean): Query {
     const query = anyQuery(random, mayUseRank);
-    if (!this.isCurrent) return query;
     return { ...query, isMerged: random.chance(0.3), offset: random.pick([0, 0, 0, 1, 2]) };
   }
 
@@ -235,7 +229,7 @@ export class Application {
         this.#cluster.count("collections: runs of live functions checked");
         return answers.join(", ");
       };
-      const { live } = this.#cluster.libraries.collections;
+      const { live } = this.#cluster.libraries;
       return {
         follow: (signal: AbortSignal) => live(sdk, run, { signal }),
         read: async () => (await readAll()).join(", "),

@@ -81,11 +81,9 @@ export class Overlaps {
    * @returns the function to call when the handler ends
    */
   start(key: string, name: string, areClocksSound: boolean): () => void {
-    const { world, libraries, releases } = this.#cluster;
+    const { world } = this.#cluster;
     const run = { key, name, startedMs: world.nowMs };
-    // With the last release's libraries, a job loses its key at its first attempt.
-    const applies = areClocksSound && libraries === releases.checkout;
-    for (const other of applies ? this.#running : []) {
+    for (const other of areClocksSound ? this.#running : []) {
       if (other.key !== key || run.startedMs - other.startedMs > CERTAIN_LEASE_MS) continue;
       world.fail("one job of a key at a time", `${name} starts while ${other.name} is running`);
     }

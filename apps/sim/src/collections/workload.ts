@@ -41,7 +41,7 @@ export const collections: Workload = (cluster) => {
   for (const at of [0, viewer.random.nextInt(2)]) {
     application.follow(viewer, at, application.anyQuery(viewer, false));
   }
-  if (application.isCurrent) application.followFunction(viewer);
+  application.followFunction(viewer);
   const jobs = startJobs(cluster, times);
   return async (checker) => {
     // These writes could repair an index, so it is checked before them too.

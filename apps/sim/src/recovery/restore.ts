@@ -141,11 +141,8 @@ async function restoreMoment(
   const keyspaces = options.existing && ["default"];
   // Force is needed because the chosen time may have no keys, or fall into an outage of the backup.
   const force = options.existing === "replace";
-  // A base may have been taken while a replica of a quorum keyspace was down, the cluster may be
-  // below feature level 12, and a clock may have jumped. The last release lacks these options.
-  const isCheckout = cluster.libraries === cluster.releases.checkout;
-  const accepted = isCheckout && { acceptPartial: true, acceptSkew: true };
-  const all = { ...options, ...accepted, keyspaces, force };
+  // A base may have been taken while a replica of a quorum keyspace was down, and a clock may have jumped.
+  const all = { ...options, acceptPartial: true, acceptSkew: true, keyspaces, force };
   const result = await restore(operator.sdk, store.storage, all).catch((error: unknown) => {
     // The killed attempt may have finished already. The check of the contents below verifies that.
     if (!options.resume || !isBackupError(error) || error.code !== "BACKUP_NOT_EMPTY") throw error;

@@ -150,9 +150,7 @@ export class Standby {
     const { cluster, store, writes } = this.#backup;
     const { promote, isBackupError } = cluster.libraries.backups;
     const { sdk } = operator;
-    // The last release promotes beside a silent primary without this option, and does not know it.
-    const statement = cluster.libraries === cluster.releases.checkout && { primaryIsStopped: true };
-    const options = { ...statement, force: operator.random.chance(0.8) };
+    const options = { primaryIsStopped: true, force: operator.random.chance(0.8) };
     const withoutBackup = (): Promise<unknown> =>
       promote(sdk, undefined, options).catch((error: unknown) => {
         if (!isBackupError(error) || !error.message.includes("--accept-partial")) throw error;

@@ -152,22 +152,19 @@ export const locks: Workload = (cluster) => {
   return (checker) => checkGone(checker, "locks/");
 };
 
-export const leases: Workload = ({ clients, time, libraries, releases }) => {
+export const leases: Workload = ({ clients, time }) => {
   const hold = async (client: SimClient): Promise<void> => {
     // The option gives the SDKs of all releases the same behaviour.
     const ttlMs = client.random.pick(TTLS_MS);
     const lease = client.sdk.lease({ ttlMs, undoAbandonedPuts: false });
     const key = `leased/${client.unique()}`;
-    const beganMs = client.nowMs;
     const put = await client.call(`lease ${key} for ${lease.ttlMs}`, (_sdk, options) =>
       lease.put(key, "here", options),
     );
-    // The SDK of 0.8.0 does not notice that a key expired while its machine slept during the put.
-    const isBlind = libraries !== releases.checkout && client.process.runningSinceMs > beganMs;
     if (client.random.chance(0.08)) await oversleep(client, lease.ttlMs);
     await client.process.sleep(client.random.between(0, 8_000));
     const read = await client.call(`has ${key}`, (sdk) => sdk.has(key));
-    if (put.outcome === "ok" && read.outcome === "ok" && !read.answer && !isBlind) {
+    if (put.outcome === "ok" && read.outcome === "ok" && !read.answer) {
       await client.process.sleep(Math.min(time.toleranceMs, lease.ttlMs));
       if (!lease.signal.aborted && isAlert(client) && time.toleranceMs < lease.ttlMs) {
         client.fail("leases hold", `${key} is missing, but its lease was not reported lost`);

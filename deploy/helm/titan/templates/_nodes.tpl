@@ -130,7 +130,6 @@ spec:
             - {name: TITAN_ADVERTISE_GRPC_ADDR, value: "{{ $host }}:7420"}
             - {name: TITAN_ADVERTISE_RAFT_ADDR, value: "{{ $host }}:7421"}
             {{- if and .Values.insecure (not (has "TITAN_INSECURE" $extraVariables)) }}
-            # Release 0.8.0 tolerates the variable, but would refuse the setting.
             - {name: TITAN_INSECURE, value: "true"}
             {{- end }}
             # The following also configure the CLI under kubectl exec.

@@ -2,20 +2,15 @@
 
 import type { RestoreStart } from "@titan/proto";
 import { KEYSPACE_NAME } from "../../model/kv/keyspace.js";
-import { invalidField, KvError } from "../../model/kv/kv-error.js";
+import { invalidField } from "../../model/kv/kv-error.js";
 import { MAX_KEYSPACES, RESTORE_KEYSPACE } from "../../model/map/apply-map-command.js";
-import type { ClusterMap } from "../../model/map/cluster-map.js";
-import { FEATURE_LEVELS, requiredLevel } from "../../model/map/feature-level.js";
+import { refusalUntilRaised } from "../../model/map/feature-level.js";
 import type { ClusterParts } from "./cluster.js";
-import { ADMIN_CHANGE, changeEverywhere } from "./cluster-admin.js";
-
-export function canBeginRestore(map: ClusterMap): boolean {
-  return requiredLevel(map) >= FEATURE_LEVELS.unfinishedRestores;
-}
+import { changeEverywhere } from "./cluster-admin.js";
 
 /**
  * @param name the keyspace to create for the restore's progress
- * @throws KvError `FIELD_INVALID`, `KEYSPACE_EXISTS`, `CLUSTER_STATE`, and as `MetaGroup.change`
+ * @throws KvError `FIELD_INVALID`, `KEYSPACE_EXISTS`, `CLUSTER_STATE`, `NO_LEADER`, and as `MetaGroup.change`
  */
 export async function beginRestore(
   cluster: ClusterParts,
@@ -28,10 +23,7 @@ export async function beginRestore(
   if (!areValid || fills.length > MAX_KEYSPACES)
     throw invalidField("restore.keyspaces", `must name at most ${MAX_KEYSPACES} other keyspaces`);
   if (number < 1) throw invalidField("restore.next_id", "must be at least 1");
-  if (!canBeginRestore(cluster.map.current)) await cluster.meta.refresh(ADMIN_CHANGE);
-  if (!canBeginRestore(cluster.map.current)) {
-    const message = "not all nodes can close the keyspaces of a restore: finish the upgrade";
-    throw new KvError({ code: "CLUSTER_STATE", message });
-  }
+  const early = refusalUntilRaised(cluster.map.current);
+  if (early !== undefined) throw early;
   await changeEverywhere(cluster, { type: "begin-restore", name, number, fills });
 }

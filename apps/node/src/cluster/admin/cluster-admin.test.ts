@@ -49,7 +49,7 @@ test.each([
 
 test.each([
   [FEATURE_LEVEL, 11],
-  [11, 10],
+  [11, 11],
   [6, 11],
 ])("a cluster at level %i refuses a node of level %i at once", async (featureLevel, level) => {
   await expect(join({ map: { ...MAP, featureLevel }, level })).rejects.toMatchObject({

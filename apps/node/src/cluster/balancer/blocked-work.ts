@@ -1,7 +1,4 @@
-/**
- * Describes the work that an unresponsive or full node blocks, and how an operator can unblock it.
- * The SDK of 0.8.0 splits the sentences at colons and semicolons, so a cause contains neither.
- */
+/** Describes the work that an unresponsive or full node blocks, and how an operator can unblock it. */
 
 import { counted, formatDuration } from "@titan/platform";
 import type { BlockedWork } from "@titan/platform/status-sentences";

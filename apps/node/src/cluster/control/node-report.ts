@@ -37,7 +37,7 @@ const roomSchema = z.object({
 });
 /** Kinds are not checked, because a later release may add some. */
 const troubleSchema = z.object({
-  kind: z.string().optional(),
+  kind: z.string(),
   shard: count.optional(),
   reason: z.string().optional(),
   peer: z.string().optional(),
@@ -66,7 +66,7 @@ export const sentReportSchema = z.object({
   /** The node's wall clock when it answered. */
   wallMs: z.number(),
   /** The highest feature level that its release supports. */
-  featureLevel: count.default(0),
+  featureLevel: count,
   /** The cluster's time according to the node. */
   time: z
     .object({ nowMs: z.number(), isAgreed: z.boolean(), reachedMs: z.number().optional() })
@@ -77,15 +77,14 @@ export const sentReportSchema = z.object({
   hasAskerLeft: z.boolean(),
   /** A readable description of its balancer's activity; "" unless it leads the meta group. */
   balancer: z.string(),
-  /** The same as values. Nodes of 0.8.0 omit this. */
+  /** The same as values. */
   activity: activitySchema.optional(),
   /** The replicas that its audits found to differ from the majority. */
   divergent: z.array(z.object({ shard: count, node: count })).readonly(),
   /** The dropped keyspaces that still have keys in a shard that the node leads. */
   fullKeyspaces: z.array(count).readonly(),
-  /** The sentences of `typedTroubles`, which are all that nodes of 0.8.0 send and read. */
-  troubles: z.array(z.string()).readonly().default([]),
-  typedTroubles: z.array(troubleSchema).readonly().optional(),
+  /** Named `troubles` in a {@link NodeReport}. */
+  typedTroubles: z.array(troubleSchema).readonly(),
   /** Describes the divergent replicas that the node has kept on disk. They do not impair it. */
   keptReplicas: z.string().optional(),
   /** Its memory limit and its machine's memory. */
@@ -121,20 +120,18 @@ export const sentReportSchema = z.object({
   shards: z.array(shardStatusSchema).readonly(),
 });
 
-export const reportSchema = sentReportSchema.transform(({ troubles, typedTroubles, ...report }) => {
-  const sentences: typeof typedTroubles = troubles.map((meaning) => ({ meaning }));
-  return { ...report, troubles: typedTroubles ?? sentences };
-});
+export const reportSchema = sentReportSchema.transform(({ typedTroubles, ...report }) => ({
+  ...report,
+  troubles: typedTroubles,
+}));
 
 export type NodeReport = Readonly<z.output<typeof reportSchema>>;
 
 export const reportRequestSchema = z.object({ kind: z.enum(["clock", "all"]) });
 
-export function encodeReport(report: NodeReport): Uint8Array {
+export function encodeReport({ troubles, ...report }: NodeReport): Uint8Array {
   const shards = report.shards.map((shard) => ({ ...shard, lag: [...shard.lag] }));
-  const troubles = report.troubles.map(({ meaning }) => meaning);
-  const typedTroubles = report.troubles;
-  return encodeJson({ ...report, silent: [...report.silent], shards, troubles, typedTroubles });
+  return encodeJson({ ...report, silent: [...report.silent], shards, typedTroubles: troubles });
 }
 
 /** @param keyMemory undefined with a disk index */

@@ -19,15 +19,22 @@ test("the trouble of a replica has its kind, its shard and its reason", () => {
   ]);
 });
 
-test("a report has its troubles as sentences too, and one with only sentences is read", () => {
+test("a report keeps a trouble of an unknown kind", () => {
   const meaning = "shard 0 is of a later kind";
   const troubles = [{ kind: "later", shard: 0, meaning }];
-  const base = { version: "", wallMs: 0, epoch: 0, hasAskerLeft: false, balancer: "" };
-  const empty = reportSchema.parse({ ...base, divergent: [], fullKeyspaces: [], shards: [] });
+  const base = {
+    version: "",
+    wallMs: 0,
+    featureLevel: 12,
+    epoch: 0,
+    hasAskerLeft: false,
+    balancer: "",
+  };
+  const lists = { divergent: [], fullKeyspaces: [], shards: [], typedTroubles: [] };
+  const empty = reportSchema.parse({ ...base, ...lists });
   const sent = JSON.parse(Buffer.from(encodeReport({ ...empty, troubles })).toString());
-  expect(sent.troubles).toEqual([meaning]);
+  expect(sent.typedTroubles).toEqual(troubles);
   expect(reportSchema.parse(sent).troubles).toEqual(troubles);
-  expect(reportSchema.parse({ ...sent, typedTroubles: undefined }).troubles).toEqual([{ meaning }]);
 });
 
 test("a node that cannot write reports a slow disk only if its log is slow", () => {

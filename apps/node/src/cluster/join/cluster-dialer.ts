@@ -27,7 +27,7 @@ import {
   waitForChannelReady,
 } from "nice-grpc";
 import type { ClusterMap } from "../../model/map/cluster-map.js";
-import { FEATURE_LEVEL } from "../../model/map/feature-level.js";
+import { FEATURE_LEVEL, requiredLevel } from "../../model/map/feature-level.js";
 import type { Self } from "../../model/map/genesis.js";
 import { encodeMap } from "../../model/map/map-schema.js";
 import { hostOf, splitAddress } from "../../model/settings/host-port.js";
@@ -211,10 +211,7 @@ export function openNodeChannel(
 
 const STATE_UNSPECIFIED: NodeState = 0;
 
-/**
- * Identifies a list of peers, in whatever order they are given. `auto` changes the digest, so that a
- * founder of release 0.8.0, whose default is 16 shards, creates no cluster with this node.
- */
+/** Identifies a list of peers, in whatever order they are given, and whether `--shards` is `auto`. */
 export function digestOfPeers(peers: readonly StaticPeer[], shards: Founding["shards"]): string {
   if (peers.length === 0) return "";
   const lines = peers.map(({ id, grpcAddr, raftAddr }) => `${id} ${grpcAddr} ${raftAddr}\n`);
@@ -265,6 +262,7 @@ export function answerHello(
     map: map !== undefined && isKnown === true && !isForked ? encodeMap(map) : new Uint8Array(0),
     self: toClusterNode(self),
     featureLevel: FEATURE_LEVEL,
+    requiredLevel: requiredLevel(map ?? {}),
     ...(founders.length > 0 && { shards: String(founding.shards) }),
     ...(founding.isRequested && { hasInit: true }),
   };

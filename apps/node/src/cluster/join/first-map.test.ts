@@ -1,7 +1,7 @@
 import { HelloResponse } from "@titan/proto";
 import { expect, test } from "vitest";
 import { silentLogger } from "../../model/logger.js";
-import { FEATURE_LEVEL, LOWEST_LEVEL } from "../../model/map/feature-level.js";
+import { FEATURE_LEVEL } from "../../model/map/feature-level.js";
 import { DialFailure, digestOfPeers } from "./cluster-dialer.js";
 import { firstMap } from "./first-map.js";
 import { Founding } from "./founding.js";
@@ -119,23 +119,16 @@ test("a request creates no cluster if a node of --join has one, but does if that
   expect((await search({ join: ["down:1"], answers })).map?.nodes).toHaveLength(3);
 });
 
-const EARLIER = { peersDigest: digestOfPeers(["a", "b", "c"].map(nodeOf), 16), shards: undefined };
+const OF_16 = { peersDigest: digestOfPeers(["a", "b", "c"].map(nodeOf), 16), shards: "16" };
 
 test.each([
   [16, { shards: "4" }, "it has --shards 4, and this node --shards 16"],
-  ["auto", { ...EARLIER, shards: "16" }, "it has --shards 16, and this node --shards auto"],
-  ["auto", EARLIER, "it runs an earlier release, whose default is --shards 16"],
+  ["auto", OF_16, "it has --shards 16, and this node --shards auto"],
+  [16, { featureLevel: 11, shards: undefined }, "a release before 0.9.0: start all with this"],
 ] as const)("with --shards %s, no cluster is created with %j", async (shards, b, problem) => {
   const { map, founding } = await search({ isAutomatic: true, shards, answers: { b } });
   expect(map).toBeUndefined();
   expect(founding.missing).toMatchObject([{ problem: expect.stringContaining(problem) }]);
-});
-
-test("a member of an earlier release takes part with a number of shards, but not with auto", async () => {
-  const { map } = await search({ isAutomatic: true, answers: { b: EARLIER } });
-  expect(map?.shards).toHaveLength(16);
-  // As the first member, it would create the cluster with all that have its digest.
-  expect(digestOfPeers(["a", "b", "c"].map(nodeOf), "auto")).not.toBe(EARLIER.peersDigest);
 });
 
 test("--shards auto begins with one shard", async () => {
@@ -143,18 +136,15 @@ test("--shards auto begins with one shard", async () => {
   expect([map?.shards.length, map?.isAutoSplit]).toEqual([1, true]);
 });
 
-test.each([FEATURE_LEVEL, LOWEST_LEVEL])(
-  "with a member at feature level %i, the initial map has that level and spreads replicas over hosts",
-  async (lowest) => {
-    const { map } = await search({
-      self: "a1",
-      peers: ["a1", "a2", "b1", "b2", "c1", "c2"],
-      isAutomatic: true,
-      answers: { b2: { featureLevel: lowest } },
-    });
-    const hosts = map?.shards.map(
-      ({ replicas }) => new Set(replicas.map((one) => map.nodes[one - 1]?.id[0])).size,
-    );
-    expect([map?.featureLevel, hosts]).toEqual([lowest, Array(16).fill(3)]);
-  },
-);
+test("the initial map has the members' common level, and spreads replicas over hosts", async () => {
+  const { map } = await search({
+    self: "a1",
+    peers: ["a1", "a2", "b1", "b2", "c1", "c2"],
+    isAutomatic: true,
+    answers: { b2: { featureLevel: FEATURE_LEVEL + 1 } },
+  });
+  const hosts = map?.shards.map(
+    ({ replicas }) => new Set(replicas.map((one) => map.nodes[one - 1]?.id[0])).size,
+  );
+  expect([map?.featureLevel, hosts]).toEqual([FEATURE_LEVEL, Array(16).fill(3)]);
+});

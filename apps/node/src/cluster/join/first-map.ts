@@ -20,7 +20,7 @@ import type { Settings } from "../../model/settings/settings.js";
 import type { StaticPeer } from "../../model/settings/value-types.js";
 import { DialFailure, digestOfPeers, raftUnreachable } from "./cluster-dialer.js";
 import { IS_EMPTY } from "./founding.js";
-import { foundersMap, foundingLevel } from "./level-checks.js";
+import { foundersMap, foundingLevel, isTooOld } from "./level-checks.js";
 import { joinCluster, type MembershipDeps, pause, refused, waitingLog } from "./membership.js";
 
 const CLUSTER_ID_DIGITS = 32;
@@ -92,7 +92,6 @@ export async function firstMap(
   }
 }
 
-/** @throws NodeError `NODE_CLUSTER_REFUSED` */
 function newMap(others: readonly Greeting[], deps: MembershipDeps): ClusterMap {
   const founders = others.map(toFounder);
   const clusterId = randomHex(deps.random, CLUSTER_ID_DIGITS);
@@ -148,18 +147,12 @@ function disagreementOf(
   digest: string,
   shards: Settings["shards"],
 ): string | undefined {
+  if (isTooOld(answer)) return "it runs a release before 0.9.0: start all with this release";
   if (answer.peersDigest === "") return "it is starting, or was started without this --peers list";
-  if (answer.shards !== undefined && answer.shards !== String(shards)) {
+  if (answer.shards !== String(shards)) {
     return `it has --shards ${answer.shards}, and this node --shards ${shards}: give all the same`;
   }
-  if (answer.peersDigest === digest) return undefined;
-  if (answer.shards === undefined && shards === "auto") {
-    return (
-      "it runs an earlier release, whose default is --shards 16, and this node has --shards auto: " +
-      "start all with this release, or all with the same number of --shards"
-    );
-  }
-  return "it was started with a different --peers list";
+  return answer.peersDigest === digest ? undefined : "it was started with a different --peers list";
 }
 
 function notRecognized({ nodeId, clusterId, self: member }: HelloResponse, self: Self): NodeError {

@@ -1,17 +1,12 @@
 /**
- * Keeps this node from starting beside nodes that would not know its commands. The transport sends
- * such nodes nothing in any case; these checks tell the operator while there is still a way back.
+ * Keeps this node out of a cluster below `LOWEST_LEVEL` that an earlier release is running, and tells
+ * the operator while there is still a way back. The transport would refuse a node of 0.8.0 in any
+ * case, but not one of 0.9.0, which may have members of 0.8.0 or be rolled back to that release.
  */
 
 import type { HelloResponse } from "@titan/proto";
 import { type ClusterMap, nodeById } from "../../model/map/cluster-map.js";
-import {
-  FEATURE_LEVEL,
-  FEATURE_LEVELS,
-  isBelowLowestLevel,
-  LOWEST_LEVEL,
-  requiredLevel,
-} from "../../model/map/feature-level.js";
+import { FEATURE_LEVEL, isBelowLowestLevel, LOWEST_LEVEL } from "../../model/map/feature-level.js";
 import { decodeMap } from "../../model/map/map-schema.js";
 import { NodeError } from "../../model/node-error.js";
 import { type ClusterDialer, DialFailure } from "./cluster-dialer.js";
@@ -23,26 +18,27 @@ function levelOf({ featureLevel }: HelloResponse): number {
   return featureLevel ?? 0;
 }
 
+export function isTooOld(answer: HelloResponse): boolean {
+  return levelOf(answer) < LOWEST_LEVEL;
+}
+
+/** Whether a node says that it works with no member below `LOWEST_LEVEL`. */
+function requiresLowestLevel({ requiredLevel = 0 }: HelloResponse): boolean {
+  return requiredLevel >= LOWEST_LEVEL;
+}
+
 /** @throws NodeError `NODE_CLUSTER_REFUSED` if a member of an earlier release runs an old cluster */
 export function assertNoEarlierMember(map: ClusterMap, answers: Iterable<HelloResponse>): void {
   if (!isBelowLowestLevel(map)) return;
   for (const answer of answers) {
     const isMember = answer.clusterId === map.clusterId && nodeById(map, answer.nodeId);
-    if (isMember && levelOf(answer) < requiredLevel(map)) throw oldCluster(answer);
+    if (isMember && !requiresLowestLevel(answer)) throw oldCluster(answer);
   }
 }
 
-/**
- * The level of a new cluster: the highest that all of its initial members support.
- * @throws NodeError `NODE_CLUSTER_REFUSED` if that is below `LOWEST_LEVEL`
- */
+/** The level of a new cluster: the highest that all of its initial members support. */
 export function foundingLevel(others: readonly HelloResponse[]): number {
-  const earlier = others.find((answer) => levelOf(answer) < LOWEST_LEVEL);
-  if (earlier === undefined) return Math.min(FEATURE_LEVEL, ...others.map(levelOf));
-  throw new NodeError(
-    "NODE_CLUSTER_REFUSED",
-    `node ${earlier.nodeId} runs an earlier release: start all initial members with this one`,
-  );
+  return Math.min(FEATURE_LEVEL, ...others.map(levelOf));
 }
 
 /**
@@ -56,8 +52,8 @@ export function foundersMap(answer: HelloResponse): ClusterMap {
 }
 
 /**
- * Checks that the node at `address` would not admit this one to an old cluster, where it would be a
- * member that no other can reach.
+ * Checks that the node at `address` would not admit this one to an old cluster, where some
+ * members might be unable to reach it.
  * @throws NodeError `NODE_CLUSTER_REFUSED`; DialFailure
  */
 export async function assertJoinable(
@@ -66,9 +62,9 @@ export async function assertJoinable(
   signal: AbortSignal,
 ): Promise<void> {
   const seed = await dialer.hello(address, {}, signal);
-  if (levelOf(seed) >= FEATURE_LEVELS.statedLevels) return;
-  if (levelOf(seed) < LOWEST_LEVEL) throw oldCluster(seed);
-  // Such a node reveals its cluster's level only by the order of its refusals. A request to join
+  if (requiresLowestLevel(seed)) return;
+  if (isTooOld(seed)) throw oldCluster(seed);
+  // A node of 0.9.0 reveals its cluster's level only by the order of its refusals. A request to join
   // under its own ID always fails, but for a level that is too low before it fails for the ID.
   const probe = { joinToken: PROBE_TOKEN, node: seed.self, featureLevel: LOWEST_LEVEL - 1 };
   try {
@@ -82,7 +78,8 @@ export async function assertJoinable(
 function oldCluster({ nodeId }: HelloResponse): NodeError {
   return new NodeError(
     "NODE_CLUSTER_REFUSED",
-    `node ${nodeId} runs an earlier release, and the cluster is below feature level ${LOWEST_LEVEL}. Stop all nodes and ` +
-      "start them with this release, or first run 0.8.0 on all of them and resume the balancer; nothing was changed",
+    `node ${nodeId} runs an earlier release, and the cluster is below feature level ${LOWEST_LEVEL}. ` +
+      "First run 0.9.0 on all nodes, resume the balancer and wait for that level, or stop all nodes and start them " +
+      "with this release; nothing was changed",
   );
 }

@@ -95,7 +95,7 @@ export class Collector {
     // The second fence rejects delayed duplicates of the hints and records that were just flushed.
     const second = await this.#fence(first);
     await this.#onEveryNode((node) => peers.call(node, second, { type: "adopt" }));
-    const hasMore = await this.#complete(second, { kind: "sweep", id, reportsMore: true });
+    const hasMore = await this.#complete(second, { kind: "sweep", id });
     counters.collectionRounds += 1;
     return hasMore;
   }

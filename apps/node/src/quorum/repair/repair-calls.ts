@@ -21,8 +21,6 @@ const taskSchema = z.object({
   shard: count.optional(),
   /** The node to refill. */
   node: count.optional(),
-  /** Every sweep sets this, because a node of 0.8.0 does not answer "more" without it. */
-  reportsMore: z.boolean().optional(),
 });
 export type Task = z.output<typeof taskSchema>;
 

@@ -4,7 +4,6 @@ import { FakeCluster } from "../../../test/support/fake-cluster.js";
 import { fakePeers } from "../../../test/support/fake-peers.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { newSnapshotId } from "../../model/kv/snapshot-id.js";
-import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
 import { ClusterSnapshots } from "./cluster-snapshots.js";
 
 const NOTHING = new Uint8Array(0);
@@ -50,7 +49,7 @@ test("a wide selection on a snapshot outlasts a silent replica without starting 
   };
   const snapshots = new ClusterSnapshots({
     view: {
-      map: { ...map, featureLevel: FEATURE_LEVELS.probes },
+      map,
       nodeNumber: 4,
       peers: { isReachable: () => true, call },
     },

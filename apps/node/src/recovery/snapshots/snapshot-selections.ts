@@ -2,13 +2,11 @@
 
 import { traced } from "../../model/call-trace.js";
 import { sizedBytes, struct } from "../../model/layout.js";
-import { FEATURE_LEVELS, requiredLevel } from "../../model/map/feature-level.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import type { Timers } from "../../model/waiting.js";
 import { peerCall } from "../../peer/peer-call.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
-import { DECLINED } from "../../routing/transactions/fetch-query.js";
 import {
   PROBED,
   PROBES,
@@ -64,7 +62,6 @@ export function selectInSnapshot(
   const groupsOf = (plan: Plan, onNode: OnNode): ProbeGroup[] =>
     [...plan].map(([node, shards]): ProbeGroup => {
       const isHere = node === view.nodeNumber;
-      if (!isHere && requiredLevel(view.map) < FEATURE_LEVELS.probes) throw DECLINED;
       return {
         shards,
         answer: (probes) =>

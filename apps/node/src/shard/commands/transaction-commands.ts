@@ -1,7 +1,7 @@
 /**
  * Defines the commands of two-phase commit, which `transaction-steps.ts` implements, and two more.
  * `gate` makes a shard refuse new prepares for a time, as before a split. `backup-cut` records the
- * state that a backup has chosen; only nodes of 0.8.0 send it, and stored logs hold it.
+ * state that a backup has chosen; no node sends it any more, but stored logs hold it.
  */
 
 import type { TxnOperation } from "../../model/kv/requests.js";

@@ -101,7 +101,7 @@ export interface PinShardsRequest {
   stale: boolean;
   /** A node to use only if no other will do, or 0. */
   avoidNode: number;
-  /** Always set it: nodes of 0.8.0 otherwise take no `unrecorded` pins. */
+  /** Unused. */
   allowUnrecorded?:
     | boolean
     | undefined;
@@ -113,7 +113,7 @@ export interface PinShardsRequest {
   shardCount?:
     | number
     | undefined;
-  /** Always set it with `all_shards`: nodes of 0.8.0 otherwise take no cut. */
+  /** Unused. */
   ordered?: boolean | undefined;
 }
 
@@ -215,7 +215,7 @@ export interface RestoreEntriesRequest {
 export interface CurrentKeyspaces {
   /** All of them. */
   keyspaces: PinnedKeyspace[];
-  /** The ID of the next new keyspace, for a RestoreStart. Absent below feature level 12. */
+  /** The ID of the next new keyspace, for a RestoreStart. */
   nextId?: number | undefined;
 }
 

@@ -276,7 +276,7 @@ export interface ClusterStatus {
   promotion?:
     | Promotion
     | undefined;
-  /** `balancer` as values. Absent if the node in charge did not answer, or reports only the sentence. */
+  /** `balancer` as values. Absent if the node in charge did not answer. */
   balancerActivity?:
     | BalancerActivity
     | undefined;
@@ -284,7 +284,7 @@ export interface ClusterStatus {
   unfinishedRestore?:
     | UnfinishedRestore
     | undefined;
-  /** The feature level that all nodes have. Nodes of 0.8.0 and earlier do not report it. */
+  /** The feature level that all nodes have. */
   featureLevel?: number | undefined;
 }
 
@@ -584,7 +584,7 @@ export interface QuorumStatus {
 export interface Trouble {
   /** The whole trouble, as prose. */
   meaning: string;
-  /** A stable name, such as "full-disk"; see docs/reference/status.md. Absent if the node reports only the sentence. */
+  /** A stable name, such as "full-disk"; see docs/reference/status.md. */
   kind?:
     | string
     | undefined;
@@ -734,7 +734,7 @@ export interface GetClusterMapResponse {
   health?:
     | ClusterHealth
     | undefined;
-  /** True in the response to a `probe`. A client need not check it before it sends PipelineCall.first_page. */
+  /** Unused. */
   pipelinesScans?:
     | boolean
     | undefined;
@@ -742,7 +742,7 @@ export interface GetClusterMapResponse {
   combinesPuts?:
     | boolean
     | undefined;
-  /** As `pipelines_scans`, for PipelineCall.small_take. */
+  /** Unused. */
   pipelinesTakes?:
     | boolean
     | undefined;
@@ -822,8 +822,12 @@ export interface HelloResponse {
   hasInit?:
     | boolean
     | undefined;
-  /** Its `--shards`, a number or "auto". Release 0.8.0 does not say. */
-  shards?: string | undefined;
+  /** Its `--shards`, a number or "auto". */
+  shards?:
+    | string
+    | undefined;
+  /** Lowest feature level that it accepts in other members. Release 0.9.0 does not say. */
+  requiredLevel?: number | undefined;
 }
 
 /** Asks for a new cluster. */
@@ -925,10 +929,7 @@ export interface CreateKeyspaceRequest {
   keyspace:
     | Keyspace
     | undefined;
-  /**
-   * Set for the keyspace in which a restore keeps its progress. It needs the role admin and feature
-   * level 12.
-   */
+  /** Set for the keyspace in which a restore keeps its progress. It needs the role admin. */
   restore?: RestoreStart | undefined;
 }
 

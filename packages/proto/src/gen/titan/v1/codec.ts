@@ -3719,6 +3719,7 @@ function writeHelloResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.Hell
   if ($m.featureLevel != null) { $w.uint32(56, $m.featureLevel); }
   if ($m.hasInit != null) { $w.bool(64, $m.hasInit); }
   if ($m.shards != null) { $w.string(74, $m.shards); }
+  if ($m.requiredLevel != null) { $w.uint32(80, $m.requiredLevel); }
 }
 
 function readHelloResponse($r: WireReader, $end: number): cluster.HelloResponse {
@@ -3731,6 +3732,7 @@ function readHelloResponse($r: WireReader, $end: number): cluster.HelloResponse 
   let featureLevel: cluster.HelloResponse["featureLevel"] = undefined;
   let hasInit: cluster.HelloResponse["hasInit"] = undefined;
   let shards: cluster.HelloResponse["shards"] = undefined;
+  let requiredLevel: cluster.HelloResponse["requiredLevel"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -3761,12 +3763,15 @@ function readHelloResponse($r: WireReader, $end: number): cluster.HelloResponse 
       case 74:
         shards = $r.stringVerify();
         break;
+      case 80:
+        requiredLevel = $r.uint32();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { nodeId, joinToken, peersDigest, clusterId, map, self, featureLevel, hasInit, shards };
+  return { nodeId, joinToken, peersDigest, clusterId, map, self, featureLevel, hasInit, shards, requiredLevel };
 }
 
 function completeHelloResponse($m: cluster.DeepPartial<cluster.HelloResponse>): cluster.HelloResponse {
@@ -3780,6 +3785,7 @@ function completeHelloResponse($m: cluster.DeepPartial<cluster.HelloResponse>): 
     featureLevel: $m.featureLevel ?? undefined,
     hasInit: $m.hasInit ?? undefined,
     shards: $m.shards ?? undefined,
+    requiredLevel: $m.requiredLevel ?? undefined,
   };
 }
 

@@ -406,10 +406,7 @@ export interface PutOperation {
   value: Uint8Array;
   /** Time to live. 0: the keyspace's default, if any. */
   ttlMs: number;
-  /**
-   * A ttl_ms of 0 means no expiry, whatever the keyspace's default is. Below feature level 12, a
-   * keyspace that has a default refuses it with CLUSTER_STATE, and earlier releases ignore it.
-   */
+  /** A ttl_ms of 0 means no expiry, whatever the keyspace's default is. */
   skipDefaultTtl?: boolean | undefined;
 }
 

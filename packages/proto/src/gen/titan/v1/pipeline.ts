@@ -94,22 +94,16 @@ export interface PipelineCall {
     | undefined;
   /**
    * The first page of KvService.Scan, which continues at the page's cursor. The cursor may be set
-   * although no key remains. Servers that know it say so in GetClusterMapResponse.pipelines_scans.
+   * although no key remains.
    */
   firstPage?:
     | ScanRequest
     | undefined;
-  /**
-   * As KvExtensionService.Take, but it cannot be cancelled, and a large answer delays the others.
-   * Servers that know it say so in GetClusterMapResponse.pipelines_takes.
-   */
+  /** As KvExtensionService.Take, but it cannot be cancelled, and a large answer delays the others. */
   smallTake?:
     | TakeRequest
     | undefined;
-  /**
-   * As SnapshotService.OpenSnapshot. Nodes before 0.9.0 answer this call and the next three with
-   * FIELD_INVALID for the field "call".
-   */
+  /** As SnapshotService.OpenSnapshot. */
   openSnapshot?:
     | OpenSnapshotRequest
     | undefined;
