@@ -31,12 +31,12 @@ export function refOnDisk(directory: string): DirectoryRef {
     return found?.ino === held.ino && found.dev === held.dev ? stampOf(found) : undefined;
   };
   const systemPath = pathOf(descriptor, held);
-  if (systemPath === undefined || stampAt(systemPath) === undefined) {
+  const isGoneIfMoved = systemPath !== undefined && !mayOpen(systemPath);
+  const path = isGoneIfMoved ? fs.realpathSync(directory) : systemPath;
+  if (path === undefined || stampAt(path) === undefined) {
     fs.closeSync(descriptor);
     return refByPath(directory);
   }
-  const isGoneIfMoved = !mayOpen(systemPath);
-  const path = isGoneIfMoved ? fs.realpathSync(directory) : systemPath;
   // APFS keeps the link count of a deleted directory at 2, so an empty directory also counts as
   // deleted. A directory in use contains at least its lock file.
   const isDeleted = (): boolean =>
@@ -94,7 +94,7 @@ function pathOf(descriptor: number, { dev, ino }: fs.BigIntStats): string | unde
   return process.platform === "darwin" ? `/.vol/${dev}/${ino}` : undefined;
 }
 
-/** Whether the process may open `path`. Deno opens nothing under `/proc` without `--allow-all`. */
+/** Whether the process may open `path`. Without `--allow-all`, Deno refuses all access to `/proc`. */
 function mayOpen(path: string): boolean {
   if (!("deno" in process.versions)) return true;
   try {
