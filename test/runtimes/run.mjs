@@ -1,6 +1,6 @@
 /**
- * Runs `suite.mjs` on every supported runtime, against the packages as users install them. The
- * runtimes come from conda-forge through `micromamba`; the last one also needs `wine`. Needs a build.
+ * Runs `suite.mjs` on every supported runtime, against the packages as users install them.
+ * Needs a build, `micromamba` for Node.js, and `wine` for its Windows version.
  *
  *   node test/runtimes/run.mjs [RUNTIME...]
  */
@@ -22,45 +22,58 @@ import { manifestFor, pack } from "../../scripts/release/tarballs.mjs";
 import { ROOT } from "../../scripts/toolchain.mjs";
 
 const TIMEOUT_MS = 600_000;
-const NPM_FLAGS = ["--no-audit", "--no-fund", "--prefer-offline"];
+const NPM_FLAGS = ["--no-audit", "--no-fund"];
 const PACKAGES = { bitcask: "packages", client: "packages", cli: "apps", node: "apps" };
 const DENO_PERMISSIONS = ["read", "write", "env", "sys", "net", "run"].map(
   (one) => `--allow-${one}`,
 );
 
-const BUN_PLATFORM = `${process.platform}-${process.arch === "arm64" ? "aarch64" : process.arch}`;
-
 const scratch = mkdtempSync(join(tmpdir(), "titan-runtimes-"));
+/** Node.js 26 does not start under Wine 8, so Node.js 22 runs with the later built-ins of core-js. */
 const WINE = {
+  NODE_OPTIONS: "--require core-js/actual",
+  NODE_PATH: `Z:${join(scratch, "runtime/node_modules")}`,
   WINEPREFIX: join(scratch, "wine"),
   WINEDEBUG: "-all",
   WINEDLLOVERRIDES: "mscoree,mshtml=",
 };
 const DENO = { DENO_DIR: join(scratch, "deno-cache"), DENO_NO_UPDATE_CHECK: "1" };
 
-const RUNTIMES = {
-  node: { install: "nodejs>=26", program: "bin/node" },
-  "deno-linked": {
-    install: "deno",
-    program: "bin/deno",
-    args: ["run", "-A"],
-    env: DENO,
-    isLinked: true,
-  },
-  deno: {
-    install: "deno",
-    program: "bin/deno",
+/** Deno and Bun come from their makers' npm packages, because conda-forge lacks their latest releases. */
+function deno(version) {
+  const npm = `@deno/${process.platform}-${process.arch}${process.platform === "linux" ? "-glibc" : ""}`;
+  return {
+    npm: `${npm}@${version}`,
+    program: `node_modules/${npm}/deno`,
     args: ["run", "--no-prompt", ...DENO_PERMISSIONS],
     env: { ...DENO, WITHOUT_PROC: "1" },
-  },
-  // The Bun on conda-forge is old, so use the official npm package.
-  bun: {
-    npm: `@oven/bun-${BUN_PLATFORM}@1`,
-    program: `node_modules/@oven/bun-${BUN_PLATFORM}/bin/bun`,
+  };
+}
+
+function bun(version) {
+  const npm = `@oven/bun-${process.platform}-${process.arch === "arm64" ? "aarch64" : process.arch}`;
+  return {
+    npm: `${npm}@${version}`,
+    program: `node_modules/${npm}/bin/bun`,
     env: { DO_NOT_TRACK: "1" },
+  };
+}
+
+/** The oldest versions are those that docs/reference/platforms.md names. */
+const RUNTIMES = {
+  node: { install: "nodejs>=26", program: "bin/node" },
+  "deno-oldest": deno("2.8.0"),
+  deno: deno("latest"),
+  "deno-linked": { ...deno("latest"), args: ["run", "-A"], env: DENO, isLinked: true },
+  "bun-oldest": bun("1.5.0"),
+  bun: bun("latest"),
+  windows: {
+    install: "nodejs=22",
+    platform: "win-64",
+    npm: "core-js@3",
+    program: "node.exe",
+    env: WINE,
   },
-  // This takes the newest build for Windows, of which a mirror may lack the latest versions.
-  windows: { install: "nodejs>=22", platform: "win-64", program: "node.exe", env: WINE },
 };
 
 /** Output goes through a file, because Node.js under Wine cannot write to a pipe of its host. */
@@ -90,7 +103,7 @@ function project(name) {
 function installedProject() {
   const folder = project("installed");
   writeFileSync(join(folder, "package.json"), manifestFor(pack(scratch)));
-  run(folder, {}, "npm", "install", ...NPM_FLAGS);
+  run(folder, {}, "npm", "install", ...NPM_FLAGS, "--prefer-offline");
   return folder;
 }
 
@@ -114,9 +127,9 @@ function check(name, folder) {
   if (platform !== undefined) flags.push("--platform", platform);
   const command = [...(env === WINE ? ["wine"] : []), join(prefix, program)];
   try {
+    if (install !== undefined) run(scratch, {}, "micromamba", "create", ...flags, install);
     if (npm !== undefined)
       run(scratch, {}, "npm", "install", ...NPM_FLAGS, "--prefix", prefix, npm);
-    else run(scratch, {}, "micromamba", "create", ...flags, install);
     // Node.js refuses to start on the Windows 7 that Wine imitates by default.
     if (env === WINE) run(scratch, env, "wine", "winecfg", "-v", "win10");
     const version = run(folder, env, ...command, "--version").split("\n")[0];
