@@ -68,7 +68,7 @@ export interface NewFile {
   /** Syncs the file and gives it its name. */
   commit(): Promise<void>;
   /** Leaves nothing behind, unless it was committed. Idempotent; never rejects. */
-  discard(): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
 }
 
 export interface CliPorts {

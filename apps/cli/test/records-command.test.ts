@@ -6,7 +6,7 @@ import { Bitcask } from "@titan/bitcask";
 import { openShared } from "@titan/bitcask/shared";
 import { type Database, openCollection } from "@titan/collections";
 import { openQueue } from "@titan/collections/queue";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { titan } from "./rig.js";
 import { testClient } from "./test-client.js";
 
@@ -225,6 +225,33 @@ describe("with --store", () => {
     expect((await run(store, 'patch users 1 {"email":"ada@example.org"}')).code).toBe(0);
     expect(await users.by.email.get("ada@example.org")).toMatchObject({ id: 1 });
     expect((await run(store, "count users --by email ada@example.org")).stdout).toBe("1\n");
+  });
+
+  test("a failure to close the store is reported, but never in place of the command's error", async () => {
+    const store = scratch();
+    const db = await openShared(store);
+    await seed(db);
+    await db.close();
+    const prototype = Object.getPrototypeOf(db) as typeof db;
+    const spy = vi.spyOn(prototype, "close");
+    onTestFinished(() => spy.mockRestore());
+    const failure = async (line: string) => {
+      // Only the first call fails, so this one reaches the real method.
+      spy.mockImplementationOnce(async function (this: typeof db) {
+        await this.close();
+        throw new Error("the disk is gone");
+      });
+      const { code, stderr } = await run(store, `${line} --json`);
+      return [code, JSON.parse(stderr).error];
+    };
+    expect(await failure(`put users {"id":4,"email":"${ADA.email}"}`)).toMatchObject([
+      1,
+      { code: "COLLECTION_DUPLICATE" },
+    ]);
+    expect(await failure("delete users 1")).toMatchObject([
+      1,
+      { message: expect.stringContaining("the disk is gone") },
+    ]);
   });
 
   test("an encrypted store needs its key", async () => {

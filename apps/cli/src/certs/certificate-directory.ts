@@ -65,11 +65,7 @@ async function readPem(source: string): Promise<Pem> {
 }
 
 async function replace(path: string, text: string): Promise<void> {
-  const file = await createFile(path, { isSecret: path.endsWith(".key") });
-  try {
-    await file.write(text);
-    await file.commit();
-  } finally {
-    await file.discard();
-  }
+  await using file = await createFile(path, { isSecret: path.endsWith(".key") });
+  await file.write(text);
+  await file.commit();
 }

@@ -166,24 +166,21 @@ async function createToken(
 ): Promise<string> {
   const { client, call, ports, print } = context;
   const path = output === "-" ? undefined : output;
-  const file = path === undefined ? undefined : await ports.createFile(path, { isSecret: true });
-  try {
-    if (path !== undefined && file?.replacesFile) await checkReplaceable(context, path, user);
-    const made = await client.access.createToken(user, { ...call, ttlMs: ttl });
-    await file?.write(`${made.token}\n`);
-    await file?.commit();
-    if (print.isJson) {
-      await print.json({ user, ...made, token: file ? undefined : made.token, file: path });
-      return made.token;
-    }
-    const what = `token ${made.id} for user ${user} (expires: ${timeText(made.expiresAtMs)})`;
-    const note = file ? `Wrote ${what} to ${path}.` : `Created ${what}. It cannot be shown again.`;
-    if (file === undefined) await print.streams.write(`${made.token}\n`);
-    await print.note(note);
+  await using file =
+    path === undefined ? undefined : await ports.createFile(path, { isSecret: true });
+  if (path !== undefined && file?.replacesFile) await checkReplaceable(context, path, user);
+  const made = await client.access.createToken(user, { ...call, ttlMs: ttl });
+  await file?.write(`${made.token}\n`);
+  await file?.commit();
+  if (print.isJson) {
+    await print.json({ user, ...made, token: file ? undefined : made.token, file: path });
     return made.token;
-  } finally {
-    await file?.discard();
   }
+  const what = `token ${made.id} for user ${user} (expires: ${timeText(made.expiresAtMs)})`;
+  const note = file ? `Wrote ${what} to ${path}.` : `Created ${what}. It cannot be shown again.`;
+  if (file === undefined) await print.streams.write(`${made.token}\n`);
+  await print.note(note);
+  return made.token;
 }
 
 /**

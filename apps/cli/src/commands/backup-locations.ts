@@ -54,7 +54,7 @@ export async function readAt(location: string, signal: Signal): Promise<Uint8Arr
   try {
     return await reader?.read(reader.size);
   } finally {
-    await reader?.close();
+    await reader?.close().catch(() => {});
   }
 }
 
@@ -84,6 +84,6 @@ export async function newObject(url: string, signal: Signal): Promise<NewFile> {
   return {
     write: async (text) => void (content += text),
     commit: () => storage.write(name, Buffer.from(content)),
-    discard: async () => {},
+    [Symbol.asyncDispose]: async () => {},
   };
 }

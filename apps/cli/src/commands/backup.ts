@@ -136,7 +136,7 @@ async function createBackup(
     allowMissingShards,
   };
   const create = (to: string) => (isUrl(to) ? newObject(to, options.signal) : ports.createFile(to));
-  const file = flags.manifest === undefined ? undefined : await create(flags.manifest);
+  await using file = flags.manifest === undefined ? undefined : await create(flags.manifest);
   let keys: number | undefined;
   try {
     const manifest = await withProgress(context, (show) => {
@@ -151,8 +151,6 @@ async function createBackup(
     return manifest;
   } catch (error) {
     throw stopped(error, keys, isStream || flags.keep !== undefined, flags);
-  } finally {
-    await file?.discard();
   }
 }
 

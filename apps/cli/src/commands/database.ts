@@ -56,8 +56,14 @@ export async function withDatabase<Result>(
       if (flags.keyFile !== undefined) throw new UsageError("--key-file needs --store");
       return await work(context.client);
     }
-    await using store = await openStore(context, flags.store, flags.keyFile ?? [], access);
-    return await work(store);
+    const store = await openStore(context, flags.store, flags.keyFile ?? [], access);
+    // A failure to close the store is reported, unless it would hide the work's own error.
+    const result = await work(store).catch(async (error: unknown) => {
+      await store.close().catch(() => {});
+      throw error;
+    });
+    await store.close();
+    return result;
   } catch (error) {
     throw asUsageError(error);
   }
@@ -78,7 +84,7 @@ async function openStore(
   directory: string,
   keyFiles: readonly string[],
   access: Access,
-): Promise<ByteDatabase & AsyncDisposable> {
+): Promise<ByteDatabase & { close(): Promise<void> }> {
   if (directory === "" || directory === ":memory:")
     throw new UsageError(`--store takes the folder of an embedded store, not '${directory}'`);
   const encryption = await readStoreKeys(keyFiles, {

@@ -58,7 +58,7 @@ async function run(
   const wantsSnapshot = flags.snapshot && !isWeak;
   const path = flags.output === "-" ? undefined : flags.output;
   if (path !== undefined) checkExportPath(path, "titan export");
-  const file = path === undefined ? undefined : await ports.createFile(path);
+  await using file = path === undefined ? undefined : await ports.createFile(path);
   const isOnTerminal = file === undefined && streams.isTerminal;
   const meter = new ProgressMeter(ports.clock);
   const hasDeadlines = flags.ttl !== "remaining";
@@ -102,8 +102,6 @@ async function run(
       outcome: "not-applied",
       needsWholeOutput: true,
     });
-  } finally {
-    await file?.discard();
   }
   const text = `Exported ${keyCount(meter.entries)}, ${formatSize(meter.bytes)}`;
   const json = { exported: meter.entries, bytes: meter.bytes, file: path ?? null };

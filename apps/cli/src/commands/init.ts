@@ -145,10 +145,7 @@ function isServing(answers: readonly Answer[]): boolean {
  */
 function chooseFounder(answers: readonly Answer[], lists: Map<string, string>): Node | undefined {
   const willing = answers.filter(({ founders }) => founders.length > 0);
-  for (const { founders, node } of willing) {
-    const list = founders.join(",");
-    if (!lists.has(list)) lists.set(list, node.endpoint);
-  }
+  for (const { founders, node } of willing) lists.getOrInsert(founders.join(","), node.endpoint);
   if (lists.size <= 1)
     return answers.some(({ isSilent }) => isSilent) ? undefined : willing[0]?.node;
   const plans = [...lists].map(([list, endpoint]) => `${endpoint} one of ${list}`);

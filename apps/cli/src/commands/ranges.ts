@@ -199,7 +199,9 @@ async function watch(context: CommandContext, text: string | undefined, flags: W
   } finally {
     // The last line says where `--from` can continue, however the watch has ended.
     const { position } = events;
-    if (print.isJson && position.length > 0) await print.json({ type: "progress", position });
+    // A broken output must not hide why it has ended. The final flush reports that failure.
+    if (print.isJson && position.length > 0)
+      await print.json({ type: "progress", position }).catch(() => {});
   }
 }
 

@@ -33,7 +33,7 @@ class TerminalSession {
   #isLeaving = false;
   /** Whether the last thing typed was Ctrl-C on an empty line. */
   #isWarned = false;
-  #leave: (exitCode: ExitCode) => void = () => {};
+  readonly #left = Promise.withResolvers<ExitCode>();
 
   constructor(shell: Shell, history: ShellHistory) {
     this.#shell = shell;
@@ -51,14 +51,13 @@ class TerminalSession {
   }
 
   async run(): Promise<ExitCode> {
-    const left = new Promise<ExitCode>((resolve) => (this.#leave = resolve));
     const release = this.#shell.ports.onInterrupt(() => this.#interrupt());
     this.#editor
       .on("line", (line) => this.#accept(line))
       .on("SIGINT", () => this.#interrupt())
       .on("close", () => this.#hangUp());
     this.#editor.prompt();
-    const exitCode = await left;
+    const exitCode = await this.#left.promise;
     release();
     this.#editor.close();
     await this.#history.settled();
@@ -86,7 +85,7 @@ class TerminalSession {
       this.#running = undefined;
       if (this.#shell.isOver) {
         this.#isLeaving = true;
-        return this.#leave(EXIT.ok);
+        return this.#left.resolve(EXIT.ok);
       }
     }
     if (this.#isLeaving) return this.#sayGoodbye();
@@ -98,7 +97,7 @@ class TerminalSession {
   /** Ctrl-C: cancels what runs; else clears the line; else warns, and leaves the second time. */
   #interrupt(): void {
     if (this.#running !== undefined) {
-      if (this.#running.signal.aborted) return this.#leave(EXIT.interrupted);
+      if (this.#running.signal.aborted) return this.#left.resolve(EXIT.interrupted);
       this.#ahead.length = 0;
       this.#running.abort(new Interrupted());
       return;
@@ -123,6 +122,6 @@ class TerminalSession {
 
   async #sayGoodbye(): Promise<void> {
     await this.#shell.say("\nGoodbye!\n");
-    this.#leave(EXIT.ok);
+    this.#left.resolve(EXIT.ok);
   }
 }

@@ -68,7 +68,7 @@ function buffered(handle: FileHandle, names?: Names): NewFile {
       await (names === undefined ? handle.close() : place(handle, names)).catch(failOutput);
     },
     // After a commit the handle is closed and the temporary name is gone, so this changes nothing.
-    async discard() {
+    async [Symbol.asyncDispose]() {
       await handle.close().catch(() => {});
       if (names !== undefined) await rm(names.temporary, { force: true }).catch(() => {});
     },

@@ -49,10 +49,7 @@ export class ProcessTree {
           this.#members.get(one.pid) === one.started || one.environment().includes(this.#mark),
       ),
     );
-    const children = new Map<number, ProcessInfo[]>();
-    for (const one of all) {
-      if (children.get(one.parent)?.push(one) === undefined) children.set(one.parent, [one]);
-    }
+    const children = Map.groupBy(all, ({ parent }) => parent);
     const addChildren = (set: Set<ProcessInfo>): Set<ProcessInfo> => {
       for (const { pid } of set) for (const child of children.get(pid) ?? []) set.add(child);
       return set;

@@ -19,6 +19,7 @@ import {
 } from "../format/feed-names.js";
 import { FORMAT_VERSION, Frames, HEADER_BYTES, type ReadBytes } from "../format/frames.js";
 import { bytesOf, DATA_FILE, MANIFEST_FILE } from "../format/sources.js";
+import { closing } from "../model/closing.js";
 import { BackupError, corrupt, hasCode, isDamage } from "../model/errors.js";
 import type { BackupManifest, BackupSite } from "../model/manifest.js";
 import type { VerifyOptions } from "../model/options.js";
@@ -127,19 +128,11 @@ export class FeedStore {
   static async open(storage: BackupStorage, secret: Secret): Promise<FeedStore | undefined> {
     const reader = await storage.open(FEED_FILE);
     if (reader === undefined) return undefined;
-    try {
-      const read = bytesOf(reader);
-      const frames = await Frames.open(
-        await read(HEADER_BYTES),
-        secret,
-        storage.location,
-        VERSIONS,
-      );
-      const content = await decode(frames.rewound(), read, locationOf(storage, FEED_FILE));
-      return new FeedStore(storage, frames, JSON.parse(content.toString()) as FeedIdentity);
-    } finally {
-      await reader.close();
-    }
+    await using _ = closing(reader);
+    const read = bytesOf(reader);
+    const frames = await Frames.open(await read(HEADER_BYTES), secret, storage.location, VERSIONS);
+    const content = await decode(frames.rewound(), read, locationOf(storage, FEED_FILE));
+    return new FeedStore(storage, frames, JSON.parse(content.toString()) as FeedIdentity);
   }
 
   /** Creates the feed's header, unless another process has already done so. */
@@ -158,14 +151,11 @@ export class FeedStore {
   async hasOwnHeader(): Promise<boolean | undefined> {
     const reader = await this.storage.open(FEED_FILE);
     if (reader === undefined) return undefined;
-    try {
-      const read = bytesOf(reader);
-      if (!(await read(HEADER_BYTES)).equals(this.#frames.header)) return false;
-      const content = await unlessDamaged(decode(this.#frames.rewound(), read, FEED_FILE));
-      return content?.toString() === JSON.stringify(this.identity);
-    } finally {
-      await reader.close();
-    }
+    await using _ = closing(reader);
+    const read = bytesOf(reader);
+    if (!(await read(HEADER_BYTES)).equals(this.#frames.header)) return false;
+    const content = await unlessDamaged(decode(this.#frames.rewound(), read, FEED_FILE));
+    return content?.toString() === JSON.stringify(this.identity);
   }
 
   get isEncrypted(): boolean {
@@ -206,7 +196,7 @@ export class FeedStore {
       }
       return { record, data, close: () => reader.close() };
     } catch (error) {
-      await reader.close();
+      await reader.close().catch(() => {});
       throw error;
     }
   }

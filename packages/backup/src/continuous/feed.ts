@@ -8,6 +8,7 @@ import { ChangeSet, QuorumChangeSet } from "@titan/proto";
 import { DELTAS, deltaName, parseDeltaName, partName } from "../format/feed-names.js";
 import { adviceFor } from "../format/sources.js";
 import { type Chain, openChain } from "../format/verify.js";
+import { closing } from "../model/closing.js";
 import { BackupError, corrupt } from "../model/errors.js";
 import type { FeedInterval } from "../model/feed-options.js";
 import { VERIFY_OPTIONS, type VerifyOptions } from "../model/options.js";
@@ -203,7 +204,7 @@ export class Feed {
         kept?.push(frame);
       }
     } finally {
-      await opened.close();
+      await opened.close().catch(() => {});
     }
     for await (const _ of this.#framesOf(partsOf(record))) throwIfAborted(this.#options.signal);
     const frames = () => kept ?? this.#framesOf([...partsOf(record), deltaName(sequence)]);
@@ -214,11 +215,8 @@ export class Feed {
   async *#framesOf(names: readonly string[]): AsyncGenerator<Buffer> {
     for (const name of names) {
       const opened = (await this.#store.openObject(name)) ?? this.#store.missing(name);
-      try {
-        yield* opened.data();
-      } finally {
-        await opened.close();
-      }
+      await using _ = closing(opened);
+      yield* opened.data();
     }
   }
 }

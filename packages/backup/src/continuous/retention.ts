@@ -92,7 +92,7 @@ async function dropEntries(store: FeedStore, retention: Retention): Promise<read
     await chain.close();
     if (plan.base.ready < oldest.ready || plan.damage.length > 0) return entries;
   } finally {
-    await saveFindings(store, planner.findings);
+    await saveFindings(store, planner.findings).catch(() => {});
   }
   // An incremental backup is deleted before the one that it builds on.
   for (const entry of obsolete.reverse()) await store.storage.delete(entryName(entry));

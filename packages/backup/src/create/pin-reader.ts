@@ -23,8 +23,7 @@ export class PinReader {
   read(request: ReadPinRequest): Promise<ReadPinResponse & { readonly isJoined: boolean }> {
     const calls = this.#calls;
     const node = request.pin?.node;
-    const growth = this.#growths.get(node) ?? calls.createGrowth(PAGE.bytes);
-    this.#growths.set(node, growth);
+    const growth = this.#growths.getOrInsertComputed(node, () => calls.createGrowth(PAGE.bytes));
     const ask = async (pages: number) => {
       const response = await calls.read("readPin", { ...request, pages });
       return { ...response, isJoined: pages > 1 };

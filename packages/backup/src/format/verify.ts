@@ -7,6 +7,7 @@
 
 import { checkOptions, throwIfAborted } from "@titan/platform";
 import type { KeyValue, ShardPin } from "@titan/proto";
+import { closing } from "../model/closing.js";
 import type { ClusterSettings } from "../model/cluster-calls.js";
 import { hasValues, sizeOf } from "../model/entries.js";
 import { corrupt, mismatch } from "../model/errors.js";
@@ -66,13 +67,10 @@ export async function inspectBackup(
 ): Promise<BackupContents> {
   checkOptions(options, VERIFY_OPTIONS, "inspectBackup()");
   const source = await openSource(from, false, options.signal);
-  try {
-    const { manifest, settings, tally } = await verifySource(source, options);
-    const doubts = manifest.rescue && { inDoubt: tally.doubts.map(fromStored) };
-    return { manifest, hasAccess: settings.access !== "", ...doubts };
-  } finally {
-    await source.close();
-  }
+  await using _ = closing(source);
+  const { manifest, settings, tally } = await verifySource(source, options);
+  const doubts = manifest.rescue && { inDoubt: tally.doubts.map(fromStored) };
+  return { manifest, hasAccess: settings.access !== "", ...doubts };
 }
 
 /**
@@ -85,14 +83,11 @@ export async function* readBackup(
 ): AsyncIterableIterator<BackupEntry> {
   checkOptions(options, VERIFY_OPTIONS, "readBackup()");
   const chain = await openChain(sources, options);
-  try {
-    const names = new Map(chain.manifest.keyspaces.map(({ id, name }) => [id, name]));
-    for await (const { pin, keyspaceId, entries } of chain.pages()) {
-      const keyspace = names.get(keyspaceId) ?? "";
-      for (const entry of entries) yield toBackupEntry(keyspace, entry, pin);
-    }
-  } finally {
-    await chain.close();
+  await using _ = closing(chain);
+  const names = new Map(chain.manifest.keyspaces.map(({ id, name }) => [id, name]));
+  for await (const { pin, keyspaceId, entries } of chain.pages()) {
+    const keyspace = names.get(keyspaceId) ?? "";
+    for (const entry of entries) yield toBackupEntry(keyspace, entry, pin);
   }
 }
 

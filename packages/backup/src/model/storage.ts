@@ -3,6 +3,7 @@
  * use `/`. Directories exist only through the objects in them. Failures are `BackupError`s.
  */
 
+import { closing } from "./closing.js";
 import { BackupError } from "./errors.js";
 
 export interface StoredObject {
@@ -83,11 +84,8 @@ export async function readObject(
   name: string,
 ): Promise<Uint8Array | undefined> {
   const reader = await storage.open(name);
-  try {
-    return await reader?.read(reader.size);
-  } finally {
-    await reader?.close();
-  }
+  await using _ = closing(reader);
+  return await reader?.read(reader.size);
 }
 
 export async function listNames(storage: BackupStorage, options?: ListOptions): Promise<string[]> {

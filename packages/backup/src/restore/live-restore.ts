@@ -267,8 +267,7 @@ async function* plan(
   const progress = { keys: 0, bytes: 0 };
   for await (const { keyspace, keys } of differences(job)) {
     const none = { puts: { keys: 0, bytes: 0 }, deletes: { keys: 0, bytes: 0 } };
-    const growth = growths.get(keyspace) ?? { ...none, isBackedUp: false };
-    growths.set(keyspace, growth);
+    const growth = growths.getOrInsert(keyspace, { ...none, isBackedUp: false });
     const exists = job.targets.some((target) => target.name === keyspace && target.exists);
     const guard = exists && job.copy === undefined ? job.collections.in(keyspace) : undefined;
     for (const { action, wanted, liveBytes } of keys) {

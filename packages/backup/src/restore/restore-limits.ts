@@ -106,11 +106,10 @@ async function measure(
   for await (const { keyspace, entries, overwrites } of batches) {
     count += 1;
     const isNew = count > mayExist && overwrites !== true;
-    const usage = demand.keyspaces.get(keyspace) ?? {
+    const usage = demand.keyspaces.getOrInsert(keyspace, {
       keys: { all: 0, added: 0 },
       bytes: { all: 0, added: 0 },
-    };
-    demand.keyspaces.set(keyspace, usage);
+    });
     if (isCompressed && isNew) demand.savedBytes += savedByCompression(entries);
     for (const entry of entries) {
       const { key, ttlMs, versions } = entry;

@@ -7,6 +7,7 @@ import { HALF_RESTORED } from "../continuous/timeline.js";
 import { checkEncryptionOptions } from "../create/encryption-guard.js";
 import { findManifest } from "../format/sources.js";
 import { openChain } from "../format/verify.js";
+import { closing } from "../model/closing.js";
 import { ClusterCalls } from "../model/cluster-calls.js";
 import type { ClusterConnection } from "../model/connection.js";
 import { mismatch } from "../model/errors.js";
@@ -61,17 +62,14 @@ export async function restore(
   const feed = await findFeed([sources].flat(), options);
   if (feed === undefined && asked !== undefined) await refuseMoment([sources].flat(), options);
   const run = async (source: RestoreSource, progressKeyspace?: string): Promise<RestoreResult> => {
-    try {
-      if (source.isHalfRestored && options.acceptPartial !== true) {
-        throw mismatch(
-          `${HALF_RESTORED}: choose another backup or moment, or restore it as it is with --accept-partial`,
-        );
-      }
-      if (isLive(options)) return await restoreLive(calls, source, options);
-      return await restoreIntoEmpty(calls, source, options, progressKeyspace);
-    } finally {
-      await source.close();
+    await using _ = closing(source);
+    if (source.isHalfRestored && options.acceptPartial !== true) {
+      throw mismatch(
+        `${HALF_RESTORED}: choose another backup or moment, or restore it as it is with --accept-partial`,
+      );
     }
+    if (isLive(options)) return await restoreLive(calls, source, options);
+    return await restoreIntoEmpty(calls, source, options, progressKeyspace);
   };
   if (feed === undefined) return run(await openBackup(sources, options));
   // Verifying may take hours, so this empty call first checks the endpoint and the token.

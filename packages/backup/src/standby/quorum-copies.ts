@@ -12,6 +12,7 @@ import { unlessDamaged } from "../continuous/feed-store.js";
 import type { FeedBase, FeedCut } from "../continuous/types.js";
 import { startOfBase } from "../format/feed-names.js";
 import { needsQuorumBase, quorumThroughMs } from "../format/quorum-state.js";
+import { closing } from "../model/closing.js";
 import { isDamage } from "../model/errors.js";
 import type { BackupKeyspace, BackupManifest } from "../model/manifest.js";
 import { deltaChanges } from "../restore/restore-changes.js";
@@ -133,12 +134,9 @@ async function load(
       yield page;
     }
   }
-  try {
-    await write(term, limits, standbyDifferences(term, pages, keyspaces), signal);
-    return copyOf(base, cut);
-  } finally {
-    await chain.close();
-  }
+  await using _ = closing(chain);
+  await write(term, limits, standbyDifferences(term, pages, keyspaces), signal);
+  return copyOf(base, cut);
 }
 
 /** Writes the pages strictly in order, since a later page may have a newer state of the same key. */

@@ -56,6 +56,6 @@ export async function withStaged(
     }
     await use(staged);
   } finally {
-    await spool?.file.close();
+    await spool?.file.close().catch(() => {});
   }
 }

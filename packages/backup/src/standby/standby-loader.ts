@@ -23,6 +23,7 @@ import type { Feed } from "../continuous/feed.js";
 import { unlessDamaged } from "../continuous/feed-store.js";
 import type { Delta, FeedCatalog, FeedCut, FeedPlan, FeedStep } from "../continuous/types.js";
 import type { Chain } from "../format/verify.js";
+import { closing } from "../model/closing.js";
 import { hasCode, isDamage } from "../model/errors.js";
 import type { BackupKeyspace } from "../model/manifest.js";
 import type { BackupStorage } from "../model/storage.js";
@@ -284,14 +285,11 @@ export class StandbyLoader {
     if (omission !== undefined) warnings.push(omission);
     for (const warning of warnings) await warn(warning);
     const { plan: verified, chain } = await feed.open("latest", planner);
-    try {
-      for (const damage of verified.damage)
-        await warn(`an older base backup is used, because ${damage}`);
-      await this.#load(verified, chain);
-      return "behind";
-    } finally {
-      await chain.close();
-    }
+    await using _ = closing(chain);
+    for (const damage of verified.damage)
+      await warn(`an older base backup is used, because ${damage}`);
+    await this.#load(verified, chain);
+    return "behind";
   }
 
   async #load({ base, cut, catalog: saved }: FeedPlan, chain: Chain): Promise<void> {

@@ -324,7 +324,7 @@ export async function openReader(path: string, offset: number): Promise<ObjectRe
     const reread = (from: number) => fileReader(file, path, from);
     return { size, read: reread(offset), reread, close: () => file.close() };
   } catch (error) {
-    await file.close();
+    await file.close().catch(() => {});
     throw error;
   }
 }

@@ -5,6 +5,7 @@
  */
 
 import { randomUUID } from "node:crypto";
+import { closing } from "../model/closing.js";
 import { BackupError } from "../model/errors.js";
 import {
   anotherWriter,
@@ -128,15 +129,12 @@ class Upload implements ObjectWriter {
   async #copyEarlier(): Promise<void> {
     if (this.#toCopy === 0) return;
     const reader = await openDownload(this.#client, this.#key, 0);
-    try {
-      if (reader === undefined || reader.size !== this.#found?.size) throw this.#conflict();
-      while (this.#toCopy > 0) {
-        const count = Math.min(this.#toCopy, MIB);
-        await this.#add(await reader.read(count));
-        this.#toCopy -= count;
-      }
-    } finally {
-      await reader?.close();
+    await using _ = closing(reader);
+    if (reader === undefined || reader.size !== this.#found?.size) throw this.#conflict();
+    while (this.#toCopy > 0) {
+      const count = Math.min(this.#toCopy, MIB);
+      await this.#add(await reader.read(count));
+      this.#toCopy -= count;
     }
   }
 

@@ -65,7 +65,7 @@ export async function exportRecords(context: RecordContext, values: readonly str
   const path = flags.output === "-" ? undefined : flags.output;
   if (path !== undefined) checkExportPath(path, "titan records export NAME");
   const query = await toQuery(context, values);
-  const file = path === undefined ? undefined : await ports.createFile(path);
+  await using file = path === undefined ? undefined : await ports.createFile(path);
   const isOnTerminal = file === undefined && streams.isTerminal;
   const meter = new ProgressMeter(ports.clock, undefined, "record");
   const write = async (reader: StoredReader): Promise<void> => {
@@ -91,8 +91,6 @@ export async function exportRecords(context: RecordContext, values: readonly str
       outcome: "not-applied",
       needsWholeOutput: true,
     });
-  } finally {
-    await file?.discard();
   }
   const text = `Exported ${countOf(meter.entries, "record")}, ${formatSize(meter.bytes)}`;
   const json = { exported: meter.entries, bytes: meter.bytes, file: path ?? null };
