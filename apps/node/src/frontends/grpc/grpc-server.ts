@@ -135,12 +135,10 @@ async function stop(
   secure: SecureGrpcPort | undefined,
   timeoutMs: number,
 ): Promise<boolean> {
-  let timer: NodeJS.Timeout | undefined;
-  const timeout = new Promise<false>((resolve) => {
-    timer = setTimeout(() => resolve(false), timeoutMs);
-  });
+  const timeout = Promise.withResolvers<false>();
+  const timer = setTimeout(() => timeout.resolve(false), timeoutMs);
   const drained = Promise.all([secure?.close(), server.shutdown()]);
-  const isDrained = await Promise.race([drained.then(() => true as const), timeout]);
+  const isDrained = await Promise.race([drained.then(() => true as const), timeout.promise]);
   clearTimeout(timer);
   if (!isDrained) server.forceShutdown();
   return isDrained;

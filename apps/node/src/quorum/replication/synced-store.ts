@@ -321,9 +321,11 @@ export class SyncedStore {
     this.#engine = undefined;
     try {
       await engine?.batch([{ type: "put", key: ACTORS_KEY, value: this.actors.encode() }], SYNC);
-    } finally {
-      await engine?.close();
+    } catch (error) {
+      await engine?.close().catch(() => undefined);
+      throw error;
     }
+    await engine?.close();
   }
 
   /** Opens the engine, and reopens it while its index is damaged, which rebuilds the index. */

@@ -40,8 +40,7 @@ export class Doubts {
         }
       }
       for (const trace of traces) {
-        const known = this.#byId.get(toMapKey(trace.id)) ?? new Map<number, Trace>();
-        this.#byId.set(toMapKey(trace.id), known.set(shard, trace));
+        this.#byId.getOrInsertComputed(toMapKey(trace.id), () => new Map()).set(shard, trace);
       }
     }
     const { layout, surveys } = check;
