@@ -105,7 +105,8 @@ async function run(
   }
   const text = `Exported ${keyCount(meter.entries)}, ${formatSize(meter.bytes)}`;
   const json = { exported: meter.entries, bytes: meter.bytes, file: path ?? null };
-  if (path !== undefined) return print.done(`${text}, to ${printable(Buffer.from(path))}`, json);
+  if (path !== undefined)
+    return await print.done(`${text}, to ${printable(Buffer.from(path))}`, json);
   // A script gets the lines and nothing else, unless it asks for the summary with --json.
   if (print.isJson || (streams.isErrorTerminal && !isOnTerminal)) await print.summary(text, json);
 }

@@ -154,7 +154,7 @@ export class RestoreTarget {
     const defaultTtlMs = this.#plan.keyspaces.find((one) => one.name === name)?.defaultTtlMs;
     const current = present.find((one) => one.name === name)?.defaultTtlMs;
     if (!defaultTtlMs || current !== 0) return;
-    await this.#calls.write("alterKeyspace", { name, defaultTtlMs });
+    await this.#calls.write("alterKeyspace", { name, defaultTtlMs, force: false });
   }
 
   #compareKind(saved: BackupKeyspace, present: Keyspace): void {

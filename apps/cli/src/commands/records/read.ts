@@ -94,7 +94,8 @@ export async function exportRecords(context: RecordContext, values: readonly str
   }
   const text = `Exported ${countOf(meter.entries, "record")}, ${formatSize(meter.bytes)}`;
   const json = { exported: meter.entries, bytes: meter.bytes, file: path ?? null };
-  if (path !== undefined) return print.done(`${text}, to ${printable(Buffer.from(path))}`, json);
+  if (path !== undefined)
+    return await print.done(`${text}, to ${printable(Buffer.from(path))}`, json);
   if (print.isJson || (streams.isErrorTerminal && !isOnTerminal)) await print.summary(text, json);
 }
 
