@@ -24,14 +24,21 @@ describe("status", () => {
     expect((await client.status()).cluster).toBeUndefined();
   });
 
-  test("takes a trouble's kind from the node, and from its sentence only if there is none", async () => {
-    const meaning = "its disk is slow";
-    const troubles = [{ kind: "later", meaning }, { meaning }];
-    const nodes = [NodeStatus.create({ troubles })];
-    node.cluster = ClusterStatus.create({ nodes, balancer: "everything is in its place" });
-    const { cluster } = await client.status();
-    expect(cluster?.nodes[0]?.troubles).toEqual([troubles[0], { kind: "slow-disk", meaning }]);
-    expect(cluster?.balancer.plan?.kind).toBe("in-place");
+  test("passes on a trouble of an unknown kind", async () => {
+    const troubles = [{ kind: "later", meaning: "it is odd" }];
+    node.cluster = ClusterStatus.create({ nodes: [NodeStatus.create({ troubles })] });
+    expect((await client.status()).cluster?.nodes[0]?.troubles).toEqual(troubles);
+  });
+
+  test.each([
+    { balancer: "stalled: shard 4: slow" },
+    { nodes: [{ troubles: [{ meaning: "its disk is full" }] }] },
+  ])("refuses a status with only sentences: %j", async (cluster) => {
+    node.cluster = ClusterStatus.create(cluster);
+    await expect(client.status()).rejects.toMatchObject({
+      code: "CLIENT_UNIMPLEMENTED",
+      message: expect.stringContaining("needs nodes of 0.9.0"),
+    });
   });
 
   test("names nodes by their ids", async () => {

@@ -101,6 +101,7 @@ describe("a frozen node", () => {
   /** Answers nothing any more; connections to it stand, and new ones are not answered either. */
   const freeze = (address: string | undefined): void => {
     transport.reach.set(address ?? "", "silent");
+    transport.ignoresProbes.add(address ?? "");
     transport.reply = (to) => (to === address ? "silence" : { found: true });
   };
 
@@ -139,6 +140,7 @@ describe("a frozen node", () => {
 
   test("fails no read, even if a second node is frozen too", async () => {
     const client = clientOf();
+    for (const address of NODES.slice(0, 2)) transport.ignoresProbes.add(address);
     transport.reply = (to) => (to === "c:7420" ? { found: true } : "silence");
     const read = watched(client.get("k"));
     await clock.advanceAsync(4_000);
@@ -175,7 +177,8 @@ describe("a frozen node", () => {
   );
 
   test("a late response is still accepted", async () => {
-    const client = clientOf({ endpoints: ["a"] });
+    const client = clientOf({ endpoints: ["a", "b"] });
+    transport.ignoresProbes.add("a:7420");
     let answer = (_given: { found: boolean }): void => {};
     const late = new Promise<{ found: boolean }>((resolve) => {
       answer = resolve;
@@ -207,7 +210,8 @@ describe("a connection is not dropped as unresponsive", () => {
   });
 
   test("when the client's own process was paused", async () => {
-    const client = clientOf({ endpoints: ["a"] });
+    const client = clientOf({ endpoints: ["a", "b"] });
+    transport.ignoresProbes.add("a:7420");
     transport.reply = () => "silence";
     const read = watched(client.get("k", { timeoutMs: 20_000 }));
     await clock.advanceAsync(100);
@@ -215,7 +219,8 @@ describe("a connection is not dropped as unresponsive", () => {
     await clock.advanceAsync(900);
     expect(transport.dialled).toEqual(["a:7420"]);
     transport.reply = () => ({ found: true });
-    await clock.advanceAsync(200);
+    // The next check sends a probe, which is late after 200 ms.
+    await clock.advanceAsync(400);
     expect(read.end).toBe("done");
   });
 });

@@ -66,8 +66,8 @@ describe("a client", () => {
     await clock.advanceAsync(30_000);
     await Promise.all(Array.from({ length: 100 }, (_, at) => client.get(`${at}`)));
     await settle();
-    // The other one was asked whether it is of the same cluster.
-    expect(transport.askedForMap).toEqual(["n1:7420", "n1:7420", "n2:7420"]);
+    // The idle node also got a probe, and the other one was asked whether it is of the same cluster.
+    expect(transport.askedForMap).toEqual(["n1:7420", "n1:7420", "n1:7420", "n2:7420"]);
   });
 
   test("uses only its endpoints if discovery is off", async () => {

@@ -44,10 +44,11 @@ test("a leader that loses each new connection is tried ever more rarely, until o
   expect(transport.sent.at(-1)).toBe("n1:7420");
 });
 
-test("few calls are lost on the new connections to a leader that answers no put", async () => {
+test("few calls are lost on the new connections to a leader that answers no put or probe", async () => {
   const { transport, traffic } = start({ endpoints: ["n1", "n2"] });
   await traffic(1);
   transport.reply = (address) => (address === "n1:7420" ? "silence" : FINE);
+  transport.ignoresProbes.add("n1:7420");
   await traffic(60);
   expect(await traffic(60)).toBeLessThanOrEqual(15);
 });

@@ -5,6 +5,7 @@ import { freeAddress } from "@titan/platform";
 import { Status } from "nice-grpc";
 import { describe, expect, test, vi } from "vitest";
 import { type FakeNode } from "./fakes/fake-node.js";
+import { zeroes } from "./fakes/fake-transport.js";
 import { afterTest, clientOf, FAST, failureOf, gate, hang, startNode } from "./fakes/harness.js";
 import { openBlackhole, openHttpServer, openProxy } from "./fakes/sockets.js";
 import { NodeLikeClock } from "./fakes/timers.js";
@@ -178,6 +179,10 @@ describe("a server that does not answer in time", () => {
       code: "CLIENT_TIMEOUT",
       outcome: "unknown",
     });
+    // The connection is dropped once its probe has timed out.
+    const isUnavailable = async () =>
+      (await failureOf(client.get("k"))).code === "CLIENT_UNAVAILABLE";
+    await vi.waitUntil(isUnavailable, { timeout: 120_000 });
     expect(await failureOf(client.put("k", "3"))).toMatchObject({
       code: "CLIENT_UNAVAILABLE",
       outcome: "not-applied",
@@ -188,16 +193,18 @@ describe("a server that does not answer in time", () => {
   });
 
   test("the next call goes to another node", async () => {
-    const [a, b] = [await startNode(), await startNode()];
-    const arrived = Promise.race([hang(a), hang(b)]);
-    const clock = new NodeLikeClock();
-    const client = clientOf([a.endpoint, b.endpoint], {}, { clock });
-    const call = failureOf(client.put("k", "v"));
-    await arrived;
-    await clock.advanceAsync(5_000);
-    const first = await call;
-    expect(first.code).toBe("CLIENT_TIMEOUT");
-    expect((await client.status()).endpoint).not.toBe(first.endpoint);
+    const [frozen, other] = [await openProxy((await startNode()).port), await startNode()];
+    afterTest(() => frozen.close());
+    const client = clientOf(
+      [frozen.endpoint, other.endpoint],
+      { exactlyOnce: false },
+      { random: zeroes },
+    );
+    expect((await client.status()).endpoint).toBe(frozen.endpoint);
+    frozen.freeze();
+    const first = await failureOf(client.put("k", "v", { timeoutMs: 1_000 }));
+    expect(first).toMatchObject({ code: "CLIENT_TIMEOUT", endpoint: frozen.endpoint });
+    expect((await client.status()).endpoint).toBe(other.endpoint);
   });
 });
 

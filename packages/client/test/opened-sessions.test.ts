@@ -2,16 +2,10 @@ import { ManualClock } from "@titan/platform/testing";
 import { ServerError, Status } from "nice-grpc";
 import { describe, expect, test, vi } from "vitest";
 import { WINDOW, WriteSession } from "../src/call/session-pool.js";
-import { clientOf, failureOf, startNode } from "./fakes/harness.js";
+import { failureOf, openingClientOf, startNode } from "./fakes/harness.js";
 import { titanError } from "./fakes/titan-error.js";
 
 const ONCE = { exactlyOnce: true };
-
-async function startEarlierNode() {
-  const node = await startNode();
-  node.hasNamedSessions = false;
-  return node;
-}
 
 describe("an opened session", () => {
   test("issues no more outstanding sequence numbers than the cluster remembers", () => {
@@ -29,24 +23,23 @@ describe("an opened session", () => {
   });
 });
 
-describe("in a cluster without named sessions, a write", () => {
+describe("in a client that opens sessions, a write", () => {
   test("whose response was lost is retried, and applied once", async () => {
-    const node = await startEarlierNode();
-    const client = clientOf([node.endpoint], ONCE);
+    const node = await startNode();
+    const client = openingClientOf([node.endpoint], ONCE);
     let losses = 3;
     node.misbehaveAfter = (method) => {
       if (method === "increment" && losses-- > 0) throw new ServerError(Status.UNAVAILABLE, "cut");
     };
     expect(await client.increment("n")).toMatchObject({ value: 1 });
-    // The first one was in a named session.
-    expect(node.count("increment")).toBe(5);
+    expect(node.count("increment")).toBe(4);
     expect(await client.increment("n")).toMatchObject({ value: 2 });
     expect(node.count("openSession")).toBe(1);
   });
 
   test("without a session has an unknown outcome", async () => {
-    const node = await startEarlierNode();
-    const client = clientOf([node.endpoint], { exactlyOnce: false });
+    const node = await startNode();
+    const client = openingClientOf([node.endpoint], { exactlyOnce: false });
     node.misbehaveAfter = () => {
       throw new ServerError(Status.UNAVAILABLE, "cut");
     };
@@ -55,8 +48,8 @@ describe("in a cluster without named sessions, a write", () => {
   });
 
   test("continues in a new session if the cluster no longer has the old one", async () => {
-    const node = await startEarlierNode();
-    const client = clientOf([node.endpoint], ONCE);
+    const node = await startNode();
+    const client = openingClientOf([node.endpoint], ONCE);
     await client.increment("n");
     node.forgetSessions();
     expect(await client.increment("n")).toMatchObject({ value: 2 });
@@ -64,8 +57,8 @@ describe("in a cluster without named sessions, a write", () => {
   });
 
   test("that may have been applied in an expired session is not resent with another ID", async () => {
-    const node = await startEarlierNode();
-    const client = clientOf([node.endpoint], ONCE);
+    const node = await startNode();
+    const client = openingClientOf([node.endpoint], ONCE);
     await client.increment("n");
     node.misbehaveAfter = (method) => {
       if (method !== "increment") return;
@@ -81,8 +74,8 @@ describe("in a cluster without named sessions, a write", () => {
   });
 
   test("opens a second session when a slow write fills the first session's window", async () => {
-    const node = await startEarlierNode();
-    const client = clientOf([node.endpoint], { ...ONCE, maxConcurrentCalls: 2 });
+    const node = await startNode();
+    const client = openingClientOf([node.endpoint], { ...ONCE, maxConcurrentCalls: 2 });
     await client.delete("n");
     let isFirst = true;
     let release = (): void => {};
@@ -103,8 +96,8 @@ describe("in a cluster without named sessions, a write", () => {
   });
 
   test("is refused as not applied if no session can be opened", async () => {
-    const node = await startEarlierNode();
-    const client = clientOf([node.endpoint], ONCE);
+    const node = await startNode();
+    const client = openingClientOf([node.endpoint], ONCE);
     node.misbehave = (method) => {
       if (method === "openSession") throw titanError(Status.INTERNAL, "INTERNAL");
     };
@@ -117,19 +110,19 @@ describe("in a cluster without named sessions, a write", () => {
   });
 
   test("does without an ID if a full disk refuses the session, unless the program asked for one", async () => {
-    const node = await startEarlierNode();
+    const node = await startNode();
     node.misbehave = (method) => {
       if (method === "openSession") throw titanError(Status.RESOURCE_EXHAUSTED, "DISK_FULL");
     };
-    expect(await clientOf([node.endpoint]).delete("k")).toBe(false);
-    const refusal = await failureOf(clientOf([node.endpoint], ONCE).delete("k"));
+    expect(await openingClientOf([node.endpoint]).delete("k")).toBe(false);
+    const refusal = await failureOf(openingClientOf([node.endpoint], ONCE).delete("k"));
     expect(refusal).toMatchObject({ reason: "DISK_FULL", outcome: "not-applied" });
   });
 });
 
 test("closing the client closes its sessions", async () => {
-  const node = await startEarlierNode();
-  const client = clientOf([node.endpoint], ONCE, { clock: new ManualClock() });
+  const node = await startNode();
+  const client = openingClientOf([node.endpoint], ONCE, { clock: new ManualClock() });
   await client.put("k", "v");
   expect(node.sessions.size).toBe(1);
   await client.close();

@@ -2,10 +2,10 @@
 import { once } from "node:events";
 import { TokenRanges } from "@titan/ring";
 import { expect, onTestFinished, test } from "vitest";
-import { TitanClient, type Transport } from "../src/index.js";
+import type { TitanClient, Transport } from "../src/index.js";
 import { createTestServer } from "../src/testing/index.js";
 import { clusterMap } from "./fakes/cluster-map.js";
-import { refuseNamedSession } from "./fakes/earlier-release.js";
+import { openingClientOf } from "./fakes/harness.js";
 
 const [UP, DOWN] = ["{b}", "{a}"];
 
@@ -26,7 +26,6 @@ function start() {
     const connection = await server.ports.transport.connect(...args);
     const call = connection.call.bind(connection);
     connection.call = async (method, request, signal, leftMs) => {
-      refuseNamedSession(request);
       const extend = "extend" in request ? request.extend : undefined;
       if (method === "openSession") world.opened.push(extend ? `shard ${extend.shard}` : "new");
       if (extend && world.isDown) await once(signal, "abort");
@@ -38,11 +37,12 @@ function start() {
     };
     return connection;
   };
-  const client = new TitanClient(
-    { exactlyOnce: true },
+  const client = openingClientOf(
+    [server.endpoint],
+    { exactlyOnce: true, timeoutMs: 5_000 },
     { ...server.ports, transport: { connect } },
   );
-  onTestFinished(() => server.close().then(() => client.close()));
+  onTestFinished(() => server.close());
   return { server, client, world };
 }
 

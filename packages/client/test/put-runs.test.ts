@@ -1,6 +1,7 @@
 /** On a connection that is up, the puts of `putMany` share their first try. */
 import { Status } from "nice-grpc";
 import { expect, test, vi } from "vitest";
+import { zeroes } from "./fakes/fake-transport.js";
 import { clientOf, failureOf, hang, startNode } from "./fakes/harness.js";
 import { NodeLikeClock } from "./fakes/timers.js";
 import { titanError } from "./fakes/titan-error.js";
@@ -66,30 +67,34 @@ test("a put of a run whose answer is lost is repeated with its ID", async () => 
   expect(revisions).toEqual(revisions.toSorted((a, b) => a - b));
 });
 
-test("the puts of a run continue in an opened session if the cluster has no named ones", async () => {
+test("the puts of a run fail if the cluster is too old for their session", async () => {
   const { node, client } = await connected();
-  node.hasNamedSessions = false;
-  await client.putMany(entries);
-  expect([await client.count({ consistent: false }), node.count("openSession")]).toEqual([50, 1]);
+  node.misbehave = (method) => {
+    if (method === "put")
+      throw titanError(Status.FAILED_PRECONDITION, "SESSION_EXPIRED", { outcome: "not-applied" });
+  };
+  expect(await failureOf(client.putMany(entries))).toMatchObject({ code: "CLIENT_UNIMPLEMENTED" });
+  expect([await client.count({ consistent: false }), node.count("openSession")]).toEqual([0, 0]);
 });
 
 test("the puts of a run leave a node that is silent", async () => {
   const clock = new NodeLikeClock();
-  const { node, client } = await connected({}, { clock });
-  await client.delete("k");
+  const [node, other] = [await startNode(), await startNode()];
+  const client = clientOf([node.endpoint, other.endpoint], {}, { clock, random: zeroes });
+  await client.get("k");
+  await client.status(other.endpoint);
   const arrived = hang(node);
   const run = client.putMany(entries);
   await arrived;
   await vi.waitUntil(() => node.count("put") === 50, 60_000);
-  node.misbehave = () => {};
   clock.advance(1_000);
   const hasRepeated = (): boolean => {
     clock.advance(1);
-    return node.count("put") >= 100;
+    return other.count("put") === 50;
   };
   await vi.waitUntil(hasRepeated, { interval: 1, timeout: 60_000 });
   await run;
-  expect(await client.count({ consistent: false })).toBe(50);
+  expect(await clientOf([other.endpoint]).count({ consistent: false })).toBe(50);
 });
 
 test.each(["CLIENT_ABORTED", "CLIENT_CLOSED", "CLIENT_TIMEOUT"])(

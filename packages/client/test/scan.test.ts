@@ -117,14 +117,7 @@ describe("the end of a scan", () => {
     for (let n = 0; n < 3; n++) await scan.next();
     const next = failureOf(scan.next());
     await vi.waitUntil(() => waiting === 1, { timeout: 120_000 });
-    // After half of the time it is asked for once more, on a new connection.
-    await clock.advanceAsync(30_000);
-    const isAskedAgain = async (): Promise<boolean> => {
-      await clock.advanceAsync(10);
-      return waiting === 2;
-    };
-    await vi.waitUntil(isAskedAgain, { timeout: 120_000 });
-    await clock.advanceAsync(30_000);
+    await clock.advanceAsync(60_000);
     expect(await next).toMatchObject({ code: "CLIENT_TIMEOUT", outcome: "not-applied" });
   });
 

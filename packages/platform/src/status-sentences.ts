@@ -1,7 +1,4 @@
-/**
- * The typed values of a cluster's status, and their sentences. The SDK of 0.8.0 parses these
- * sentences, so their words must not change while it is supported.
- */
+/** The typed values of a cluster's status, and their sentences. */
 
 /** What a node has found wrong with itself. */
 export type TroubleValue =
@@ -18,7 +15,7 @@ export type TroubleValue =
 /** Something that impairs a node. */
 export interface Trouble {
   /** A stable name. Later releases may add kinds. */
-  readonly kind: TroubleValue["kind"] | "other";
+  readonly kind: TroubleValue["kind"];
   /** The shard, if one replica is concerned. */
   readonly shard?: number;
   /** The error of a damaged, stopped or unopened replica, as prose. */

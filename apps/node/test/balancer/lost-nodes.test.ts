@@ -1,6 +1,5 @@
 import { formatBlockedWork } from "@titan/platform/status-sentences";
 import { describe, expect, test } from "vitest";
-import { parseActivity } from "../../../../packages/client/src/features/admin/sentence-parser.js";
 import { blockedWork } from "../../src/cluster/balancer/blocked-work.js";
 import { lackOfRoom } from "../../src/cluster/balancer/copy-room.js";
 import type { ClusterFacts, PlanOptions } from "../../src/cluster/balancer/facts.js";
@@ -19,12 +18,8 @@ import {
 } from "./support/layouts.js";
 import type { ToyCluster } from "./support/toy-cluster.js";
 
-/** Also checks that the sentences alone, as a node of 0.8.0 sends them, give the same values. */
 function sentencesOf(facts: ClusterFacts, options: PlanOptions = OPTIONS): string[] {
-  const work = blockedWork(facts, options);
-  const sentences = work.map(formatBlockedWork);
-  expect(parseActivity(["", ...sentences].join("; blocked: ")).blocked).toEqual(work);
-  return sentences;
+  return blockedWork(facts, options).map(formatBlockedWork);
 }
 
 const SHARD = { keys: 10, liveBytes: 900, deadBytes: 100, indexBytes: 500 };

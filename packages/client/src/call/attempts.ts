@@ -25,7 +25,6 @@ import { ConnectFailure, type EndpointPool, type Route } from "../routing/endpoi
 import type { LeaderRoutes } from "../routing/leader-routes.js";
 import { classifyFailure, type RetryPolicy, toClientError } from "../transport/failure-mapping.js";
 import type { RetryBudget } from "./backoff.js";
-import { isOfEarlierRelease } from "./named-sessions.js";
 
 /** A server counts as silent after this time or this share of the timeout, whichever is less. */
 const SILENT_MS = 500;
@@ -35,8 +34,6 @@ const SILENT_SHARE = 0.25;
  * a second per this many, which suffices at 256 kbit/s.
  */
 const UPLOAD_BYTES_PER_SECOND = 32 * 1024;
-/** A delay shorter than this may be a mere pause of the server, such as a garbage collection. */
-export const BRIEF_SILENCE_MS = 250;
 /** A node that has not been heard for this long is probed before it gets a call. */
 const TRUST_MS = 1_000;
 /**
@@ -97,8 +94,6 @@ export function staleReadOf({
 }
 
 export class Attempts {
-  /** Whether the write's ID is in a named session. */
-  isNamed = false;
   readonly #context: CallContext;
   #scope: CallScope;
   readonly #policy: RetryPolicy;
@@ -108,8 +103,6 @@ export class Attempts {
   #uncounted = 0;
   #last: ClientError | undefined;
   #uncertain = false;
-  /** Whether a try has failed without a node's answer, and so may yet arrive. */
-  #hasLostTry = false;
   /** The number of parallel tries of a write that may have been applied. */
   #copies = 0;
   #prefers: string | undefined;
@@ -228,7 +221,7 @@ export class Attempts {
       else context.routes.turnedAway(this.#destination.key);
       if (this.#destination.target === undefined) context.routes.refused(route);
     }
-    const outcome = this.#outcomeAfter(error, verdict.outcome);
+    const outcome = this.#outcomeWith(verdict.outcome);
     this.#last = toClientError(error, { ...verdict, outcome }, { endpoint, attempts: this.#count });
     const isThrottled = this.#last.reason === "RATE_LIMITED";
     if (isThrottled && context.retry.countsRateLimited === false) this.#uncounted += 1;
@@ -374,15 +367,12 @@ export class Attempts {
 
   /**
    * Probes the server, and drops the connection only if it is dead. Silence alone proves nothing,
-   * since all calls may be waiting for locks or have short timeouts. A server that does not report
-   * its health is probed only if the silence was brief.
+   * since all calls may be waiting for locks or have short timeouts.
    * @returns false if no probe was sent
    */
   #dropUnlessBusy(route: Route, problem: string): boolean {
-    const { clock, routes } = this.#context;
-    const isBrief = clock.monotonicMs() - this.#sentAtMs < BRIEF_SILENCE_MS;
-    if (route.link.isBalanced || !(routes.health.isReported || isBrief)) return false;
-    void routes.health.isAlive(route).then((isAlive) => {
+    if (route.link.isBalanced) return false;
+    void this.#context.routes.health.isAlive(route).then((isAlive) => {
       if (!isAlive) this.#dropConnection(route, problem);
     });
     return true;
@@ -411,9 +401,7 @@ export class Attempts {
     const { besides = [] } = this.#destination;
     const silent = this.#lastEndpoint === undefined ? besides : [...besides, this.#lastEndpoint];
     const destination = { ...this.#destination, besides: silent };
-    const others = new Attempts(this.#context, scope, this.#policy, destination);
-    others.isNamed = this.isNamed;
-    return others;
+    return new Attempts(this.#context, scope, this.#policy, destination);
   }
 
   /**
@@ -561,14 +549,6 @@ export class Attempts {
     } catch {
       throw this.ended("pausing");
     }
-  }
-
-  #outcomeAfter(failure: RpcFailure, outcome: Outcome): Outcome {
-    this.#hasLostTry ||= outcome === "unknown" && failure.info === undefined;
-    if (!this.isNamed || !isOfEarlierRelease(failure)) return this.#outcomeWith(outcome);
-    // While such a node serves, no node applies the write, whatever the answers have said.
-    this.#uncertain = this.#hasLostTry;
-    return this.#outcomeWith("not-applied");
   }
 
   #outcomeWith(outcome: Outcome): Outcome {

@@ -7,7 +7,7 @@
 import type { PutRequest, WriteId } from "@titan/proto";
 import type { ClientError } from "../model/errors.js";
 import { traceparentOf } from "../model/interceptors.js";
-import type { Clock, Random, RpcFailure } from "../model/ports.js";
+import type { Clock, Random } from "../model/ports.js";
 
 export const NAMED_ID_BYTES = 15;
 export const STAMP_BYTES = 6;
@@ -63,32 +63,13 @@ export class NamedSessions {
   #current: NamedSession | undefined;
   /** How far the cluster's time is ahead of the client's. */
   #offsetMs = 0;
-  /** Set while the cluster accepts only the sessions that it has opened: when to try again. */
-  #trialAtMs: number | undefined;
-  #isConfirmed = false;
 
   constructor(clock: Clock, random: Random) {
     this.#clock = clock;
     this.#random = random;
   }
 
-  /** False once a cluster with nodes of an earlier release has refused such a session. */
-  get areSupported(): boolean {
-    return this.#trialAtMs === undefined;
-  }
-
-  /** Whether the cluster has accepted such a session. */
-  get isConfirmed(): boolean {
-    return this.#isConfirmed;
-  }
-
-  /** Without support, it returns a ticket only once a minute, to find out whether that has changed. */
-  take(): NamedTicket | undefined {
-    if (this.#trialAtMs !== undefined) {
-      const nowMs = this.#clock.monotonicMs();
-      if (nowMs < this.#trialAtMs) return undefined;
-      this.#trialAtMs = nowMs + USE_MS;
-    }
+  take(): NamedTicket {
     // Only the wall clock notices a machine's sleep, or that the process was restored from an image.
     const nowMs = this.#wallMs();
     let session = this.#current;
@@ -103,21 +84,12 @@ export class NamedSessions {
     return new NamedTicket(session);
   }
 
-  /** Notes that a write with a ticket was answered. */
-  confirm(): void {
-    this.#isConfirmed = true;
-    this.#trialAtMs = undefined;
-  }
-
   /** Notes that a write with this ticket got `SESSION_EXPIRED`. */
   lose({ sessionId }: NamedTicket, { metadata }: ClientError): void {
     if (this.#current?.id !== sessionId) return;
     this.#current = undefined;
     const stamp = Number(metadata["stamp"]);
-    if (stamp > 0) {
-      this.#offsetMs = stamp - this.#wallMs();
-      this.#trialAtMs = undefined;
-    } else this.#trialAtMs = this.#clock.monotonicMs() + USE_MS;
+    if (stamp > 0) this.#offsetMs = stamp - this.#wallMs();
   }
 
   #newId(timeMs: number): Uint8Array {
@@ -134,12 +106,6 @@ export class NamedSessions {
   #wallMs(): number {
     return this.#clock.wallMs?.() ?? this.#clock.monotonicMs();
   }
-}
-
-/** Whether a node without named sessions has refused one. Other nodes give a stamp or their level. */
-export function isOfEarlierRelease({ info }: RpcFailure): boolean {
-  if (info?.reason !== "SESSION_EXPIRED") return false;
-  return info.metadata["stamp"] === undefined && info.metadata["feature_level"] === undefined;
 }
 
 /** Copies a request. A put is by far the most frequent one, and is copied without a spread. */

@@ -42,12 +42,9 @@ export function toRequest(
   { key, keyspace }: { readonly key: Uint8Array; readonly keyspace: string },
   links: readonly Link[],
   at: number,
-  stored: Pick<KeyValue, "revision" | "ttlMs"> | undefined,
+  stored: Pick<KeyValue, "revision"> | undefined,
 ): CompareAndSetRequest {
   const { old, value, ttlMs, skipDefaultTtl } = links[at] as Link;
-  const keepTtl = ttlMs === undefined && old !== undefined;
-  // A node that ignores `keepTtl` goes by the time that was left.
-  const leftMs = keepTtl && stored?.ttlMs !== undefined ? Math.max(1, stored.ttlMs) : 0;
   let expected: CompareAndSetRequest["expected"] = { $case: "absent", value: true };
   if (at === 0 && stored !== undefined) expected = { $case: "revision", value: stored.revision };
   else if (old !== undefined) expected = { $case: "value", value: old };
@@ -56,8 +53,8 @@ export function toRequest(
     keyspace,
     expected,
     update: value ? { $case: "newValue", value } : { $case: "remove", value: true },
-    ttlMs: ttlMs ?? leftMs,
-    keepTtl,
+    ttlMs: ttlMs ?? 0,
+    keepTtl: ttlMs === undefined && old !== undefined,
     skipDefaultTtl,
     writeId: undefined,
   };

@@ -12,12 +12,14 @@ import { type CallScope, nothing, takesScopes } from "../model/call-scope.js";
 import { type ClientError, isClientError, notApplied } from "../model/errors.js";
 import { tracedStream } from "../model/interceptors.js";
 import type { Route } from "../routing/endpoint-pool.js";
-import { Attempts, BRIEF_SILENCE_MS } from "./attempts.js";
+import { Attempts } from "./attempts.js";
 import { CallLimiter } from "./call-limiter.js";
 import type { Caller } from "./caller.js";
 import type { HistoryPlaces, Repeats } from "./history-places.js";
 import { READ } from "./retry-policies.js";
 
+/** A delay shorter than this may be a mere pause of the server, such as a garbage collection. */
+const BRIEF_SILENCE_MS = 250;
 const DEFAULT_KEYSPACE_NUMBER = 1;
 
 /** One frame of a watch: changes in order within each shard, or only progress. */

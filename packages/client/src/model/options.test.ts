@@ -16,7 +16,6 @@ test("empty options give the documented defaults", () => {
     pipelining: true,
     discovery: true,
     exactlyOnce: true,
-    sessionsAreOptional: true,
     retry: {
       maxAttempts: Number.POSITIVE_INFINITY,
       baseDelayMs: 25,

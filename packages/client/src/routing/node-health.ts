@@ -38,11 +38,6 @@ interface Probe {
 export class NodeHealth {
   /** Called when a node has stopped being fit, so that calls which wait for it can move. */
   onUnfit: (link: EndpointLink) => void = nothing;
-  /**
-   * Whether a node has reported its health. Until then, a probe may be answered by a gateway that
-   * withholds the map, and so says nothing about the node behind it.
-   */
-  isReported = false;
   readonly #pool: EndpointPool;
   readonly #clock: Clock;
   readonly #send: (route: Route) => Promise<void>;
@@ -70,7 +65,6 @@ export class NodeHealth {
   /** Whether a call has to {@link check} this route, if it trusts an answer for `trustMs`. */
   isInDoubt({ link }: Route, trustMs: number): boolean {
     if (link === this.#replacement?.link) return true;
-    if (!this.isReported) return false;
     const nowMs = this.#clock.monotonicMs();
     if (nowMs >= this.#recheckAtMs) this.#recheck(link, nowMs);
     if (link.health !== "fit") return this.#standIn !== undefined;
@@ -121,10 +115,7 @@ export class NodeHealth {
     const { link } = route;
     const sinceMs = this.#clock.monotonicMs();
     await this.#probe(route).ended;
-    if (Math.max(link.heardAtMs, link.checkedAtMs) < sinceMs) return false;
-    // Without health reports, no later probe would clear the mark that a late one has left.
-    if (!this.isReported) this.#mark(link, "fit");
-    return true;
+    return Math.max(link.heardAtMs, link.checkedAtMs) >= sinceMs;
   }
 
   /** Whether the cluster, or the node itself, has reported that it has failed. */
@@ -165,7 +156,6 @@ export class NodeHealth {
 
   /** Applies the health report of the node at `address`, about itself and the other nodes. */
   report(address: string, health: ClusterHealth | undefined, tookMs: number): void {
-    this.isReported ||= health !== undefined;
     const own = this.#pool.find(address);
     if (own !== undefined) {
       own.reportMs = health && tookMs;

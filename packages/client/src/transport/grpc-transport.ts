@@ -42,12 +42,11 @@ import {
   type Connection,
   type Endpoint,
   HandshakeFailure,
-  RpcFailure,
   type Transport,
 } from "../model/ports.js";
 import type { PipelinedCall } from "../model/request-size.js";
 import { ConnectionCredentials, Credentials, isUnauthenticated } from "./credentials.js";
-import { connectionLost, STATUS } from "./failure-mapping.js";
+import { connectionLost } from "./failure-mapping.js";
 import { toRpcFailure } from "./grpc-failure.js";
 import { adaptToLink, keepAliveWhileDraining, ProcessHold } from "./grpc-internals.js";
 import { AnswerTooLarge, Pipeline, type PipelineDeps, suitsPipeline } from "./pipeline.js";
@@ -298,9 +297,7 @@ class GrpcConnection implements Connection {
   ): Promise<unknown> {
     if (isUnauthenticated(error))
       return this.#credentials.fail(error, authorization, signalOf(end));
-    // A node of the last release serves snapshots only in unary calls.
-    const needsUnary = CALLS[$case].service === "snapshot" && isUnimplemented(error);
-    if (!needsUnary && !(error instanceof AnswerTooLarge)) throw error;
+    if (!(error instanceof AnswerTooLarge)) throw error;
     return this.#callUnary($case as keyof UnaryCalls, value, signalOf(end), timeLeftMs);
   }
 
@@ -492,8 +489,4 @@ class GrpcConnection implements Connection {
       return new Error("the connection failed", { cause: error });
     }
   }
-}
-
-function isUnimplemented(error: unknown): boolean {
-  return error instanceof RpcFailure && error.status === STATUS.UNIMPLEMENTED;
 }

@@ -16,7 +16,6 @@ import { errorDetailsServerMiddleware } from "nice-grpc-error-details";
 import type { UnaryCalls } from "../../src/gen/unary-calls.js";
 import { type Connection, RpcFailure } from "../../src/index.js";
 import { createTestServer } from "../../src/testing/index.js";
-import { refuseNamedSession } from "./earlier-release.js";
 import { pipelineOf } from "./fake-pipeline.js";
 import { titanError } from "./titan-error.js";
 
@@ -48,8 +47,6 @@ export class FakeNode {
   misbehave: Misbehaviour = () => {};
   /** Runs after each call has taken effect, so that a test can lose the answer. */
   misbehaveAfter: Misbehaviour = () => {};
-  /** False makes it act as a node of release 0.8.0. */
-  hasNamedSessions = true;
   /** The ids of the open sessions, in hex. */
   readonly sessions = new Set<string>();
   /** Runs before each page of a scan, with its number in the stream. */
@@ -129,7 +126,6 @@ export class FakeNode {
     request: UnaryCalls[M][0],
   ): Promise<UnaryCalls[M][1]> {
     try {
-      if (!this.hasNamedSessions) refuseNamedSession(request);
       return await this.#memory.call(method, request, NEVER, Infinity);
     } catch (error) {
       if (!(error instanceof RpcFailure) || error.info === undefined) throw error;

@@ -35,10 +35,12 @@ export class FakeTransport implements Transport {
   readonly reach = new Map<string, Reachability>();
   /** Addresses in the order in which they were asked for the cluster's map. */
   readonly askedForMap: string[] = [];
-  /** Returns the cluster map. By default it fails as unimplemented, as behind a gateway that hides it. */
+  /** Returns the cluster map. By default it fails as unimplemented, so the client learns no map. */
   map: (address: string) => GetClusterMapResponse = () => {
     throw failure(12);
   };
+  /** Connections to these addresses answer only their first request for the map, and so no probe. */
+  readonly ignoresProbes = new Set<string>();
   reply: (address: string) => Reply = () => ({ found: false });
   /** Returns the frames that a server sends to a watch. */
   frames: (address: string, request: WatchRequest, signal: AbortSignal) => Frames = () => [];
@@ -57,7 +59,7 @@ export class FakeTransport implements Transport {
     const how = this.reach.get(address) ?? "up";
     if (how === "refused") throw new Error("connect ECONNREFUSED");
     if (how === "silent") await rejection(signal);
-    const state = { address, up: true };
+    const state = { address, up: true, wasChecked: false };
     this.#connections.add(state);
     return {
       call: (method, _request, callSignal) => this.#answer(method, state, callSignal),
@@ -102,11 +104,13 @@ export class FakeTransport implements Transport {
 
   async #answer<M extends keyof UnaryCalls>(
     method: M,
-    state: { readonly address: string },
+    state: { readonly address: string; wasChecked: boolean },
     signal: AbortSignal,
   ): Promise<UnaryCalls[M][1]> {
     if (method === "getClusterMap") {
       this.askedForMap.push(state.address);
+      if (state.wasChecked && this.ignoresProbes.has(state.address)) return rejection(signal);
+      state.wasChecked = true;
       return this.map(state.address);
     }
     this.sent.push(state.address);

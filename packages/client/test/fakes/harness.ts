@@ -1,15 +1,21 @@
 /**
  * Helpers for tests against real sockets. Their nodes and clients are shut down after each test.
  */
+
+import { resolveValues } from "@titan/kv-common";
 import { freeAddress } from "@titan/platform";
 import { afterEach } from "vitest";
+import { KvClient } from "../../src/features/client/kv-client.js";
+import { share } from "../../src/features/view/share.js";
 import {
   type ClientError,
   type ClientOptions,
   isClientError,
   TitanClient,
 } from "../../src/index.js";
-import type { ClientPorts } from "../../src/model/ports.js";
+import { resolveOptions } from "../../src/model/options.js";
+import { type ClientPorts, systemClock, systemRandom } from "../../src/model/ports.js";
+import { createGrpcTransport } from "../../src/transport/grpc-transport.js";
 import { FakeNode } from "./fake-node.js";
 
 /** Retries without long waits. */
@@ -52,6 +58,28 @@ export function clientOf(
   return client;
 }
 
+/** As {@link clientOf}, for a client that has the cluster open its sessions, as the fetch client does. */
+export function openingClientOf(
+  endpoints: string[],
+  options: ClientOptions<"string", "string"> = {},
+  { clock = systemClock, random = systemRandom, transport }: Partial<ClientPorts> = {},
+): TitanClient {
+  const resolved = {
+    ...resolveOptions({ endpoints, retry: FAST, ...LONG_TIMEOUT, ...options }),
+    opensSessions: true,
+    sessionsAreOptional: options.exactlyOnce === undefined,
+  };
+  transport ??= createGrpcTransport(resolved, clock);
+  const client = new KvClient<string, string>(share(resolved, { clock, random, transport }), {
+    values: resolveValues("string") as never,
+    keys: "string",
+    keyspace: "",
+    closesConnections: true,
+  });
+  afterTest(() => client.close());
+  return client;
+}
+
 /** Returns the `ClientError` with which `call` rejects, and throws if it ends in any other way. */
 export async function failureOf(call: Promise<unknown>): Promise<ClientError> {
   const error: unknown = await call.then(
@@ -64,10 +92,7 @@ export async function failureOf(call: Promise<unknown>): Promise<ClientError> {
 
 /** A promise and its resolver. */
 export function gate(): { opened: Promise<void>; open: () => void } {
-  let open: () => void = () => {};
-  const opened = new Promise<void>((resolve) => {
-    open = resolve;
-  });
+  const { promise: opened, resolve: open } = Promise.withResolvers<void>();
   return { opened, open };
 }
 

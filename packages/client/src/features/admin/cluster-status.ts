@@ -7,9 +7,8 @@ import {
   NodeState,
   type ShardStatus as ShardMessage,
   type ClusterStatus as StatusMessage,
-  type Trouble as TroubleMessage,
 } from "@titan/proto";
-import { parseActivity, parseTrouble } from "./sentence-parser.js";
+import { ClientError } from "../../model/errors.js";
 
 /** The state of a node and of its cluster. Sizes are in bytes. */
 export interface NodeStatus {
@@ -167,7 +166,7 @@ export interface ClusterStatus {
     readonly moment?: string;
     readonly isPartial: boolean;
   };
-  /** The feature level that all nodes have. Nodes of 0.8.0 and earlier do not report it. */
+  /** The feature level that all nodes have. */
   readonly featureLevel?: number;
   /** Present while a restore is running or interrupted. Its `keyspaces` refuse calls. */
   readonly unfinishedRestore?: {
@@ -341,9 +340,15 @@ export interface ShardStatus {
   readonly splitPhase?: string;
 }
 
+/** @throws ClientError `CLIENT_UNIMPLEMENTED` if a node is too old to report its state as values */
 export function nodeStatus(endpoint: string, answer: GetStatusResponse): NodeStatus {
   const { nodeId, version, uptimeMs, requestsInFlight, limits, store, cluster } = answer;
   const { accessMode: mode, exposed = false, verifiesPeers = false, activity, contention } = answer;
+  if (cluster !== undefined && lacksValues(cluster)) {
+    const message = `${endpoint}: this client needs nodes of 0.9.0 or later; upgrade the cluster`;
+    const code = "CLIENT_UNIMPLEMENTED";
+    throw new ClientError({ code, outcome: "not-applied", message, endpoint });
+  }
   return {
     endpoint,
     nodeId,
@@ -362,6 +367,12 @@ export function nodeStatus(endpoint: string, answer: GetStatusResponse): NodeSta
         activity: { ...activity, reads: callsOf(activity.reads), writes: callsOf(activity.writes) },
       }),
   };
+}
+
+/** A status with only sentences would pass for that of a cluster without stalls or damaged replicas. */
+function lacksValues({ balancer, balancerActivity, nodes }: StatusMessage): boolean {
+  if (balancer !== "" && balancerActivity === undefined) return true;
+  return nodes.some(({ troubles }) => troubles.some(({ kind }) => kind === undefined));
 }
 
 function callsOf(message: CallMessage): CallActivity {
@@ -420,11 +431,7 @@ function clusterStatus(message: StatusMessage): ClusterStatus {
 function balancerOf(message: StatusMessage): ClusterStatus["balancer"] {
   const { balancerPaused: paused, balancer: activity } = message;
   const values = message.balancerActivity as BalancerActivity | undefined;
-  return { paused, activity, ...(values ?? parseActivity(activity)) };
-}
-
-function troubleOf(message: TroubleMessage): Trouble {
-  return message.kind === undefined ? parseTrouble(message.meaning) : (message as Trouble);
+  return { paused, activity, stalls: [], blocked: [], ...values };
 }
 
 function nodeOf({ node, troubles, health, cpuPercent, ...seen }: NodeMessage): ClusterNodeStatus {
@@ -438,7 +445,7 @@ function nodeOf({ node, troubles, health, cpuPercent, ...seen }: NodeMessage): C
     ...seen,
     ...((health === "alive" || health === "suspect" || health === "dead") && { health }),
     ...(cpuPercent !== undefined && { cpuPercent }),
-    troubles: troubles.map(troubleOf),
+    troubles: troubles as Trouble[],
   };
 }
 

@@ -26,7 +26,6 @@ import {
   type TransactionLimits,
 } from "@titan/kv-common";
 import type { WriteOperation } from "@titan/proto";
-import type { Caller } from "../../call/caller.js";
 import { forMany } from "../../call/many.js";
 import { isWithheld, READ } from "../../call/retry-policies.js";
 import type { Scanner } from "../../call/scanner.js";
@@ -35,7 +34,7 @@ import { type ClientError, isClientError } from "../../model/errors.js";
 import { NO_BYTES, toLatin1 } from "../../model/keys.js";
 import { freshness } from "../../model/messages.js";
 import { mayDependOnReads, transactionFailure } from "../../model/transaction-refusals.js";
-import { ClusterTurn, type TurnSupport } from "./cluster-turn.js";
+import { ClusterTurn, type TurnDeps } from "./cluster-turn.js";
 import type { CommitQueue, CommitSender } from "./commit-queue.js";
 import { readConsistently } from "./consistent-read.js";
 import { isSizeError, ReadSnapshot } from "./read-snapshot.js";
@@ -72,12 +71,10 @@ const RECENT_SHARE = 0.25;
 const MAX_REUSED = { reads: 32, attempts: 3 };
 
 /** What all transactions of a client share. */
-export interface BackendDeps {
-  readonly caller: Caller;
+export interface BackendDeps extends TurnDeps {
   readonly scanner: Scanner;
   readonly commits: CommitQueue;
   readonly recent: RecentReads;
-  readonly turns: TurnSupport;
 }
 
 export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
@@ -112,15 +109,13 @@ export class ClusterBackend implements TransactionBackend<Read>, CommitSender {
     stable: readonly Read[],
     call: TransactionCall,
   ): RemoteTurn | undefined {
-    const { caller, turns } = this.#deps;
     // A conflict that results from a wrong guess does not indicate contention.
     if (mayGuess(call) && this.#expected?.has(toLatin1(key)) === true) return undefined;
-    if (caller.context.clock.monotonicMs() < turns.askAgainMs) return undefined;
     const turn = new ClusterTurn(this.#deps, call, this.keyspace, key);
     this.#turn = turn;
     this.#turnAttempt = call.attempt + 1;
     const isLikely = stable.length <= MAX_REUSED.reads && call.attempt <= MAX_REUSED.attempts;
-    if (isLikely && turns.isConfirmed && call.mayGiveWay === true) turn.reuse(stable);
+    if (isLikely && call.mayGiveWay === true) turn.reuse(stable);
     return turn;
   }
 

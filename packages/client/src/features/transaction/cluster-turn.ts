@@ -27,8 +27,6 @@ const MAX_IN_PIPELINE = { requests: 64, waitMs: Number.POSITIVE_INFINITY };
  * longer wait would make the fetch client probe the connection before its other calls.
  */
 const MAX_SEPARATE = { requests: 3, waitMs: 200 };
-/** If answers keep coming without a turn, the client asks for none for this long. */
-const ASK_AGAIN_MS = 1_000;
 /** The share of the remaining time that a request may take beyond its wait. */
 const ANSWER_SHARE = 0.25;
 /**
@@ -40,17 +38,10 @@ const LEAVE: TurnTerms = { waitMs: 0, holdMs: 0, seniorityMs: 0 };
 /** The timeout for giving up a turn. It is short, because the turn soon expires anyway. */
 const LEAVE_TIMEOUT_MS = 1_000;
 
-/** What the turns of one client share. */
-export class TurnSupport {
-  /** Whether the last answer came from a server that gives turns. */
-  isConfirmed = false;
-  askAgainMs: number = Number.NEGATIVE_INFINITY;
-  requests = 0;
-}
-
 export interface TurnDeps {
   readonly caller: Caller;
-  readonly turns: TurnSupport;
+  /** Counts the client's requests for turns that are in flight. */
+  readonly turns: { requests: number };
 }
 
 export class ClusterTurn implements RemoteTurn {
@@ -102,10 +93,6 @@ export class ClusterTurn implements RemoteTurn {
       const { answer } = await caller.call("get", request, bounds, POLL);
       const atMs = caller.context.clock.monotonicMs();
       this.#answered = { read: toRead(key, answer), atMs };
-      // Pause the requests only on a second response without a turn, since one may just mean that
-      // the leader changed.
-      if (answer.turn === undefined && !turns.isConfirmed) turns.askAgainMs = atMs + ASK_AGAIN_MS;
-      turns.isConfirmed = answer.turn !== undefined;
       if (answer.turn?.granted !== true) this.held = undefined;
       return this.#hasEnded ? undefined : answer.turn;
     } catch {

@@ -22,7 +22,6 @@ import { maxWaitingCalls } from "../../model/options.js";
 import { transactionError } from "../../model/transaction-refusals.js";
 import type { SnapshotOpener } from "../snapshot/snapshot-opener.js";
 import { type BackendDeps, ClusterBackend } from "./cluster-backend.js";
-import { TurnSupport } from "./cluster-turn.js";
 import { CommitQueue } from "./commit-queue.js";
 import { PageFetcher } from "./page-fetcher.js";
 import { RecentReads } from "./recent-reads.js";
@@ -47,7 +46,7 @@ export class Transactions {
       scanner,
       commits: new CommitQueue(clock),
       recent: new RecentReads(clock),
-      turns: new TurnSupport(),
+      turns: { requests: 0 },
     };
     this.#runner = new TransactionRunner({
       clock,
