@@ -384,6 +384,9 @@ importers:
       dependency-cruiser:
         specifier: 18.9.1
         version: 18.9.1
+      esbuild:
+        specifier: 0.28.2
+        version: 0.28.2
       knip:
         specifier: 6.63.0
         version: 6.63.0

@@ -4,7 +4,6 @@
  * version of this package: clusters store ranges of it.
  */
 
-import { TextEncoder } from "node:util";
 import { wrongType } from "@titan/platform/portable-checks";
 import { checkKey, checkOptions } from "./checks.js";
 import { KeyHasher } from "./key-hasher.js";
@@ -95,7 +94,8 @@ const MAX_BYTES_PER_UNIT = 3;
 const keyHasher = new KeyHasher();
 const scratch = new U64();
 const buffer = new Uint8Array(SCRATCH_BYTES);
-const encoder = new TextEncoder();
+// Test environments with a DOM lack the global, and browsers the module.
+const encoder = new (globalThis.TextEncoder ?? process.getBuiltinModule("node:util").TextEncoder)();
 /** How many bytes of the last result of `encode` are valid. */
 let encodedBytes = 0;
 

@@ -12,4 +12,13 @@ const host = {
   },
 };
 
-export { Bytes as Buffer, host as process };
+// Where a browser lacks these symbols, bundlers compile `using` to look for the registered ones.
+const dispose = globalThis.Symbol.dispose ?? Symbol.for("Symbol.dispose");
+const asyncDispose = globalThis.Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose");
+
+export {
+  asyncDispose as "Symbol.asyncDispose",
+  Bytes as Buffer,
+  dispose as "Symbol.dispose",
+  host as process,
+};

@@ -18,6 +18,19 @@ test("the fetch entry point loads without require, Buffer, process, timers or ra
   expect(new module.exports.TitanClient({ url: "https://kv.example.com" })).toHaveProperty("put");
 });
 
+test("without Symbol.asyncDispose, the fetch client has the method that compiled code looks for", () => {
+  const module = { exports: {} as { TitanClient: new (options: object) => object } };
+  const hidden = new Proxy(() => {}, {
+    apply: (_, __, [description]) => Symbol(description as string),
+    get: (_, name) =>
+      name === "dispose" || name === "asyncDispose" ? undefined : Reflect.get(Symbol, name),
+  });
+  const globals = { module, TextDecoder, TextEncoder, URL, Headers, performance, Symbol: hidden };
+  runInNewContext(readFileSync(join(PACKAGE, "dist/fetch/index.cjs"), "utf8"), globals);
+  const client = new module.exports.TitanClient({ url: "https://kv.example.com" });
+  expect(Reflect.get(client, Symbol.for("Symbol.asyncDispose"))).toBeTypeOf("function");
+});
+
 test("a fetch client's error is instanceof every entry point's ClientError, but not of a subclass", async () => {
   const load = createRequire(import.meta.url);
   const [overFetch, overGrpc] = ["dist/fetch/index.cjs", "dist/index.cjs"].map(

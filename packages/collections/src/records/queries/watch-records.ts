@@ -8,6 +8,7 @@ import type { OptionNames } from "@titan/platform";
 import { ABSENT_PART, SEPARATOR } from "../../format/key-values.js";
 import { keyOf } from "../../format/layout.js";
 import type { CollectionEvent, CollectionWatchOptions } from "../../model/api.js";
+import { ASYNC_DISPOSE } from "../../model/async-dispose.js";
 import type { Context } from "../context/context.js";
 import { keyForms } from "../context/key-forms.js";
 import { isKeyTooLarge } from "../context/key-limit.js";
@@ -82,7 +83,7 @@ export function watchRecords(
     },
     return: () => close().then(() => ({ done: true, value: undefined })),
     [Symbol.asyncIterator]: () => watch,
-    [Symbol.asyncDispose]: close,
+    [ASYNC_DISPOSE]: close,
   };
   return watch;
 }
