@@ -168,16 +168,12 @@ export class SessionPool {
   }
 
   async #room(scope: CallScope): Promise<void> {
-    let go: (() => void) | undefined;
+    const { promise: room, resolve: go } = Promise.withResolvers<void>();
+    this.#line.add(go);
     try {
-      await scope.race(
-        new Promise<void>((resolve) => {
-          go = resolve;
-          this.#line.add(resolve);
-        }),
-      );
+      await scope.race(room);
     } finally {
-      if (go !== undefined) this.#line.delete(go);
+      this.#line.delete(go);
     }
   }
 }
