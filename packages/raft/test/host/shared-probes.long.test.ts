@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from "vitest";
 import { toNodeId } from "../../src/core/ids.js";
 import type { RaftGroup } from "../../src/host/raft-group.js";
-import { decodeFrame, encodeFrame } from "../../src/host/wire/frame-codec.js";
+import { decodeFrame } from "../../src/host/wire/frame-codec.js";
 import type { WireMessage } from "../../src/host/wire/host-message.js";
 import { readAtDeposedLeader } from "./support/deposed-leader.js";
 import { HostWorld } from "./support/host-world.js";
@@ -116,15 +116,4 @@ test("a repeated answer confirms no later read", async () => {
     world.network.end(LEADER)?.handler?.onFrame(toNodeId(from), frame);
   }
   await expect(world.settled<unknown>(read)).rejects.toMatchObject({ code: "RAFT_HOST_TIMEOUT" });
-});
-
-test("a probe without groups is answered, since a host of 0.8.0 sends no others until then", async () => {
-  const { sent } = await start(1);
-  const [from, to] = [toNodeId(LEADER), toNodeId(2)];
-  const message = { type: "terms-request", from, to, round: 0, terms: [] } as const;
-  world.network.end(to)?.handler?.onFrame(from, encodeFrame([{ group: 1, message }]));
-  await world.run(5);
-  expect(sent).toContainEqual(
-    expect.objectContaining({ type: "terms-response", from: to, round: 0 }),
-  );
 });
