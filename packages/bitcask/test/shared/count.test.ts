@@ -5,8 +5,7 @@ import { openPair, range } from "./rig.js";
 
 afterEach(() => void vi.restoreAllMocks());
 
-/** @param isOld drops the argument that an owner of release 0.3.0 ignores */
-async function open(isOld = false) {
+async function open() {
   const pair = await openPair();
   await pair.owner.putMany(range(400).map((at) => [`k${1000 + at}`, "v"] as const));
   const seen = { rows: 0, afterPage: (): unknown => undefined };
@@ -19,7 +18,7 @@ async function open(isOld = false) {
   ) {
     if (name !== "scan" && name !== "nextRows")
       return call.call(this, name, args as never, control);
-    const page = await call.call(this, name, (isOld ? args.slice(0, -1) : args) as never, control);
+    const page = await call.call(this, name, args as never, control);
     seen.rows += (page as Page)[0].length;
     await seen.afterPage();
     return page;
@@ -27,12 +26,9 @@ async function open(isOld = false) {
   return { ...pair, seen };
 }
 
-test.each([
-  ["counts", false, 3],
-  ["of release 0.3.0 sends the keys", true, 400],
-])("a follower's count is correct when the owner %s", async (_, isOld, rows) => {
-  const { owner, follower, seen } = await open(isOld);
-  expect([await follower.count(), seen.rows]).toEqual([400, rows]);
+test("the owner counts a follower's keys, instead of sending them", async () => {
+  const { owner, follower, seen } = await open();
+  expect([await follower.count(), seen.rows]).toEqual([400, 3]);
   expect(await follower.count({ gte: "k1100", limit: 290, reverse: true })).toBe(290);
   using snapshot = follower.snapshot();
   await follower.delete("k1000");

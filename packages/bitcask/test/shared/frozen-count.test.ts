@@ -5,13 +5,13 @@ import { openPair, range } from "./rig.js";
 
 afterEach(() => void vi.restoreAllMocks());
 
-/** @param stepKeys replaces the size of a step. Owners before 0.5.0 see none. */
-async function open(stepKeys: number | undefined) {
+/** @param stepKeys replaces the size of a step. */
+async function open(stepKeys: number) {
   const pair = await openPair();
   await pair.owner.putMany(range(10).map((at) => [`k${at}`, "v"] as const));
   const scan = Reflect.get(Commits.prototype, "scan");
   vi.spyOn(Commits.prototype, "scan").mockImplementation(function (this: Commits, resources, args) {
-    const countUpTo = stepKeys && Math.min(stepKeys, args[8] as number);
+    const countUpTo = Math.min(stepKeys, args[8] as number);
     return scan.call(this, resources, [...args.slice(0, 8), countUpTo] as never);
   });
   return pair;
@@ -27,9 +27,7 @@ test("a shared store's owner counts keys in steps, all from the transaction's sn
   expect(await follower.transaction(count, { readOnly: true })).toEqual([10, 6, 5, 0, 0]);
 });
 
-test("a transaction's count is not delegated to the owner if that is an older release or the transaction may write", async () => {
-  const { follower } = await open(undefined);
-  const count = (tx: object): Promise<unknown> => (tx as Counting)[COUNT]!({});
-  expect(await follower.transaction(count, { readOnly: true })).toBeUndefined();
+test("a transaction's count is not delegated to the owner if the transaction may write", async () => {
+  const { follower } = await openPair();
   expect(await follower.transaction((tx) => COUNT in tx)).toBe(false);
 });

@@ -37,6 +37,8 @@ type Expiry = [ttlMs?: number | undefined, expiresAtMs?: number | undefined];
  * its next attempt.
  */
 export type Claim = readonly [reads: (readonly [key: Bytes])[], ranges: WireRange[]];
+/** A step of a count. It has the last key if it has reached its limit. */
+export type Counted = readonly [count: number, last: Bytes | undefined];
 
 /**
  * An `id` argument identifies a resource, such as a cursor, that the owner keeps for the caller
@@ -51,10 +53,7 @@ interface Calls {
   has(key: Bytes, snapshotId?: number): boolean;
   /** @returns the snapshot's log position */
   snapshot(id: number, isScan: boolean): number;
-  /**
-   * With `since`, it fails unless the range is as it was at that position. Owners up to 0.7.0 ignore
-   * `isForDeletion`.
-   */
+  /** With `since`, it fails unless the range is as it was at that position. */
   scan(
     id: number,
     range: ScanOptions,
@@ -64,7 +63,6 @@ interface Calls {
     countOnly?: boolean,
     isForDeletion?: boolean,
   ): Page;
-  /** Owners up to 0.3.0 ignore `countOnly`, also in `scan`, and send all rows. */
   nextRows(id: number, countOnly?: boolean): Page;
   /** `markedBy` is the id of the owner that sent the mark. */
   watch(
@@ -78,8 +76,8 @@ interface Calls {
   stats(): BitcaskStats;
   readLatest(id: number, keys: Keys, isFrozen?: boolean): WireRead[];
   /**
-   * With `fetch`, the span is empty. An owner that declines it, or is older, sends no `page`.
-   * Owners before 0.5.0 ignore `countUpTo`, and send entries instead of `counted`.
+   * With `fetch`, the span is empty, and an owner that declines it sends no `page`. With
+   * `countUpTo`, a read-only transaction gets `counted` instead of entries.
    */
   scanLatest(
     id: number,
@@ -97,9 +95,8 @@ interface Calls {
     entries: WireRead[],
     hasMore: boolean,
     page?: WirePage | undefined,
-    counted?: readonly [count: number, last: Bytes | undefined],
+    counted?: Counted,
   ];
-  /** Owners before 0.5.0 ignore `isQuery`. */
   freeze(id: number, isQuery: boolean): void;
   /** @returns the keys in conflict, if any */
   validate(id: number, reads: WireRead[], ranges: WireRange[]): Keys | undefined;
@@ -118,14 +115,15 @@ interface Calls {
   ): void;
   delete(key: Bytes, sync: SyncMode): boolean;
   batch(rows: (readonly [key: Bytes, value: Bytes | undefined, ...Expiry])[], sync: SyncMode): void;
-  /** `rounded` marks the conditions of a JSON view. Owners up to 0.3.0 ignore it. */
+  /** `rounded` marks the conditions of a JSON view. */
   txn(request: TxnRequest<Bytes>, sync: SyncMode, rounded?: boolean[]): ByteResult;
   increment(key: Bytes, delta: number, options: IncrementOptions): IncrementResult;
   expire(key: Bytes, ttlMs: number | undefined, sync: SyncMode): boolean;
-  /** Owners up to 0.5.0 ignore the second argument, but would refuse it as one of the options. */
   deleteRange(options: DeleteRangeOptions, allowOvertaking: boolean): number;
-  /** With a `view` of built-in types, it removes only the entries that decode. */
-  /** With `isForRemoval`, the hold is a step of a take without `holdMs`, and need not be recorded. */
+  /**
+   * With a `view` of built-in types, it removes only the entries that decode. With `isForRemoval`,
+   * the hold is a step of a take without `holdMs`, and need not be recorded.
+   */
   take(options: TakeOptions & { readonly view?: ViewOptions }, isForRemoval?: true): ByteEntry[];
   /** @returns the keys in conflict, if any */
   commit(
