@@ -15,11 +15,9 @@ const ON_FIRST_CALL = new Set(["node:child_process", "node:crypto"]);
 const NAMESPACE = "built-in";
 const LOADER = "built-in-loader";
 
-// Bun before 1.2.6 and Deno before 2.1 have no `getBuiltinModule`.
 const LOADER_SOURCE = `
-  import Module from "node:module";
   export function builtInModule(id) {
-    return process.getBuiltinModule?.(id) ?? Module.createRequire(process.execPath)(id);
+    return process.getBuiltinModule(id);
   }
   export function builtInValue(id, name) {
     return builtInModule(id)[name];

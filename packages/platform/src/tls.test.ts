@@ -7,10 +7,10 @@ function checkOnBun(version: string): void {
   checkTlsRuntime();
 }
 
-test.each(["1.2.23", "1.3.1", "1.3.9", "1.3.12"])("TLS is refused on Bun %s", (version) => {
-  expect(() => checkOnBun(version)).toThrow("TLS needs Bun 1.3.13 or later");
+test.each(["0.8.1", "1.2.23", "1.3.12", "1.4.9"])("TLS is refused on Bun %s", (version) => {
+  expect(() => checkOnBun(version)).toThrow("TLS needs Bun 1.5 or later");
 });
 
-test.each(["1.3.13", "1.3.100", "1.10.0", "2.0.0"])("TLS is allowed on Bun %s", (version) => {
+test.each(["1.5.0", "1.10.0", "2.0.0"])("TLS is allowed on Bun %s", (version) => {
   expect(() => checkOnBun(version)).not.toThrow();
 });

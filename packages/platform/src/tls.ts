@@ -20,16 +20,13 @@ export const TLS_PROTOCOL = {
   ].join(":"),
 } as const;
 
-/** These versions of Bun do not always compare a certificate's names with the host. */
-const CARELESS_BUN = /^(0\.|1\.[0-2]\.|1\.3\.(\d|1[0-2])\b)/;
+/** Unsupported versions of Bun. Some of them accept a certificate that names another host. */
+const OLD_BUN = /^(0|1\.[0-4])\./;
 
-/** @throws RangeError on a runtime that would accept a certificate that names another host */
+/** @throws RangeError on a runtime that cannot be trusted to check a certificate's names */
 export function checkTlsRuntime(): void {
-  const version = process.versions["bun"];
-  if (version === undefined || !CARELESS_BUN.test(version)) return;
-  throw new RangeError(
-    `TLS needs Bun 1.3.13 or later, because Bun ${version} accepts a certificate that names another host`,
-  );
+  const version = process.versions["bun"] ?? "";
+  if (OLD_BUN.test(version)) throw new RangeError(`TLS needs Bun 1.5 or later, not ${version}`);
 }
 
 /** PEM text, and what error messages call it. */

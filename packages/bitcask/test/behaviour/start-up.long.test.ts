@@ -53,8 +53,8 @@ describe.each(["index.js", "index.cjs"])("%s", (file) => {
     },
   );
 
-  test("encryption works on a runtime without process.getBuiltinModule", async () => {
-    const { value } = await run(file, ENCRYPTION, "delete process.getBuiltinModule;");
+  test("an encrypted store loads the crypto module when it needs it", async () => {
+    const { value } = await run(file, ENCRYPTION);
     expect(value).toEqual([1]);
   });
 

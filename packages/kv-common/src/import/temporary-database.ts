@@ -42,7 +42,7 @@ export class TemporaryDatabase implements Disposable {
   /** @returns the first row, if any */
   get(sql: string, ...values: SQLInputValue[]): Record<string, unknown> | undefined {
     try {
-      return this.#prepared(sql).get(...values) ?? undefined;
+      return this.#prepared(sql).get(...values);
     } catch (cause) {
       throw failure(cause);
     }
@@ -69,22 +69,14 @@ export class TemporaryDatabase implements Disposable {
   }
 
   #prepared(sql: string): StatementSync {
-    let statement = this.#statements.get(sql);
-    if (statement === undefined) {
-      statement = this.#database.prepare(sql);
-      this.#statements.set(sql, statement);
-    }
-    return statement;
+    return this.#statements.getOrInsertComputed(sql, () => this.#database.prepare(sql));
   }
 }
 
 function openDatabase(schema: string): DatabaseSync {
-  // Bun 1.3 has only its own module, which has the same methods but returns `null` for no row.
-  const Database =
-    process.getBuiltinModule("node:sqlite")?.DatabaseSync ??
-    (process.getBuiltinModule("bun:sqlite") as { Database: typeof DatabaseSync }).Database;
+  const sqlite = process.getBuiltinModule("node:sqlite");
   const open = (path: string): DatabaseSync => {
-    const database = new Database(path);
+    const database = new sqlite.DatabaseSync(path);
     // Nothing is ever committed or rolled back.
     database.exec(`PRAGMA journal_mode = OFF; PRAGMA cache_size = -${CACHE_KIB}; BEGIN; ${schema}`);
     return database;

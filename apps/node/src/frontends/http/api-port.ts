@@ -56,8 +56,6 @@ const SPARE_CONNECTIONS = 1024;
 const HEADER_BYTES = 32 * 1024;
 /** Node's default length of the queue of connections that are not accepted yet. */
 const BACKLOG = 512;
-/** In these versions of Bun, the HTTP server may not accept connections from a separate listener. */
-const IS_OLD_BUN = /^1\.[0-4]\./.test(process.versions["bun"] ?? "");
 const TCP_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: IDLE_MS };
 /**
  * Requests for this path skip the client checks, because a load balancer's probe has no client
@@ -93,9 +91,9 @@ export class ApiPort {
     const alpn = settings.apiHttp2 ? "any-http" : "http/1.1";
     this.#gate = tls?.gate(alpn, (socket, verdict) => this.#admit(socket, verdict));
     const accept = this.#gate?.accept ?? ((socket: Socket) => this.#admit(socket));
-    // Use a separate TCP listener if possible. When the HTTP servers of Bun and Deno listen
-    // themselves, they cannot close a connection in stages.
-    const server = IS_OLD_BUN && tls === undefined ? this.#http1 : createListener(TCP_OPTIONS);
+    // Use a separate TCP listener. When the HTTP servers of Bun and Deno listen themselves, they
+    // cannot close a connection in stages.
+    const server = createListener(TCP_OPTIONS);
     const options = { flag: "--api-addr", label: "an API connection", maxConnections, logger };
     this.#listener = new HttpListener(server.on("connection", accept), options);
   }
@@ -166,7 +164,6 @@ export class ApiPort {
 
   #createHttp1(): Server {
     const server = createServer({
-      ...TCP_OPTIONS,
       maxHeaderSize: this.#deps.maxHeaderBytes,
       // Disable Node's timeouts. Those of `ApiConnection` allow for slow links, and need no timer
       // for each request.
@@ -176,7 +173,7 @@ export class ApiPort {
       // Node would reject a missing Host header without telling the client why.
       requireHostHeader: false,
     });
-    if (!IS_OLD_BUN) answerHalfClosed(server);
+    answerHalfClosed(server);
     // Node silently drops headers beyond its limit, even a precondition. Allowing one extra header
     // lets us detect that a request has too many.
     server.maxHeadersCount = MAX_HEADERS + 1;
@@ -239,12 +236,10 @@ export class ApiPort {
     if (connection instanceof Http2Connection) this.#startHttp2(connection);
     else {
       closeInStages(socket);
-      if (!IS_OLD_BUN) {
-        socket.allowHalfOpen = true;
-        // The HTTP server must see the end first, so that it can refuse an incomplete request.
-        socket.once("end", () => process.nextTick(() => connection.onInputEnd()));
-      }
-      if (this.#listener.server !== this.#http1) this.#http1.emit("connection", socket.resume());
+      socket.allowHalfOpen = true;
+      // The HTTP server must see the end first, so that it can refuse an incomplete request.
+      socket.once("end", () => process.nextTick(() => connection.onInputEnd()));
+      this.#http1.emit("connection", socket.resume());
     }
     if (this.#isDraining) connection.drain();
     this.#cancelCheck ??= this.#deps.clock.schedule(CHECK_MS, () => this.#check());

@@ -109,12 +109,8 @@ class Slab {
   constructor(bytes: number) {
     this.source = ByteView.allocate(bytes);
     const { buffer } = this.source;
-    try {
-      // Transferring the buffer would detach all other values in the slab, and its unused space.
-      markAsUntransferable(buffer);
-    } catch {
-      // Bun 1.3 does not implement it.
-    }
+    // Transferring the buffer would detach all other values in the slab, and its unused space.
+    markAsUntransferable(buffer);
     this.words = new Int32Array(buffer, 0, bytes >>> 2);
   }
 }
