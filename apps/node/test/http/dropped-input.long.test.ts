@@ -92,20 +92,14 @@ test("a long body is ignored", async () => {
   expect((await api.send(line, body, CHUNKED)).brief).toBe("200");
 });
 
-test("a JSON body may repeat a list field if no operation is lost as a result", async () => {
-  const list = JSON.stringify([{ type: "delete", key: "twice" }]);
-  for (const first of ["[]", "null", list]) {
-    const body = `{"operations": ${first}, "operations": ${list}}`;
-    const headers = { "content-type": "application/json" };
-    expect((await api.send("POST /v1/batch", body, headers)).brief).toBe("200");
-  }
-});
-
-test("a key may be repeated if it is the same, and the last value counts", async () => {
-  const put = '{"type": "put", "key": "\\u0061" , "value": "1", "value": "2", "key": "a"}';
+test("a JSON body with a repeated field is refused", async () => {
+  const put = (more = ""): string => `{"type": "put", "key": "twice", "value": "1"${more}}`;
   const headers = { "content-type": "application/json" };
-  expect((await api.send("POST /v1/batch", `{"operations": [${put}]}`, headers)).brief).toBe("200");
-  expect(await client.get("a")).toBe("2");
+  for (const list of [`[], "operations": [${put()}]`, `[${put(', "value": "2"')}]`]) {
+    const { status, json } = await api.send("POST /v1/batch", `{"operations": ${list}}`, headers);
+    expect([status, json.error.message]).toEqual([400, expect.stringContaining("is given twice")]);
+  }
+  expect(await client.get("twice")).toBeUndefined();
 });
 
 test("keys and values that look like JSON fields are accepted", async () => {

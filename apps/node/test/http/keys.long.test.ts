@@ -250,7 +250,7 @@ describe("preconditions", () => {
     ['[{"key":"none","revision":9007199254740993}]', 400],
     ['[{"key":"none","revision":1,"revision":0}]', 400],
     ['[{"key":"none","exists":true}],"if":[]', 400],
-    ['[],"then":[{"type":"get","key":"none","key":"none"}]', 200],
+    ['[],"then":[{"type":"get","key":"none","key":"none"}]', 400],
   ])("in JSON are not rounded or dropped: %s", async (conditions, status) => {
     const type = { "content-type": "application/json" };
     expect((await api.send("POST /v1/txn", `{"if":${conditions}}`, type)).status).toBe(status);

@@ -88,14 +88,14 @@ test("the JSON text of conditions is checked for duplicate fields, and numbers k
   expect([...check(text)]).toEqual([[1, "0.10000000000000001"]]);
 });
 
-test("the check for duplicate fields in operations ignores the fields inside a value", () => {
-  const check = (text: string) => checkOperationText(text, (field) => new Error(`${field}!`));
-  const withDropped = (value: string) => `{"then":[{"key":"a","value":${value},"value":"v"}]}`;
-  expect(() => check(withDropped('{"key":1,"key":2}'))).not.toThrow();
-  // Comparing each level would take minutes.
-  const nested = `${'{"key":null,"key":'.repeat(20_000)}1${"}".repeat(20_000)}`;
-  expect(() => check(withDropped(nested))).not.toThrow();
-  expect(() => check(`{"then":[{"key":${nested},"key":"a"}]}`)).toThrow("body!");
+test("a transaction may repeat no field within one object", () => {
+  const check = (text: string) =>
+    checkOperationText(text, (field, problem) => new Error(`${field} ${problem}`));
+  expect(() => check('{"then":[],"th\\u0065n":[]}')).toThrow("then is given twice");
+  expect(() => check('{"then":[{"key":"a","key":"a"}]}')).toThrow(/^body .* "key" is given twice/);
+  expect(() => check('{"then":[{"key":{"hex":"00","hex":"01"}}]}')).toThrow('"hex" is given twice');
+  expect(() => check('{"then":[{"key":{"key":1},"value":"key"},{"key":"b"}]}')).not.toThrow();
+  expect(() => check(`${'{"key":'.repeat(20_000)}1${"}".repeat(20_000)}`)).not.toThrow();
 });
 
 test("a condition with a revision compares a raw JSON number without rounding it", () => {

@@ -195,50 +195,27 @@ export function checkConditionText(
   return values;
 }
 
-const OPERATION_FIELD = /^"(?:operations|then|otherwise|key|keyBase64)"$/;
-const EMPTY_FIELD = /^(?:null|\[\])$/;
-
 /**
- * Checks that `JSON.parse` drops no operation from the valid JSON of a batch or transaction. That
- * could happen because it keeps only the last of repeated fields. An earlier field that is empty or
- * equal to the last is allowed.
- * @throws what `invalid` returns, for a repeated list of operations or a repeated key
+ * Checks that `JSON.parse` drops nothing from the valid JSON of a batch or transaction, since it
+ * keeps only the last of repeated fields.
+ * @throws what `invalid` returns, for a repeated field
  */
 export function checkOperationText(
   text: string,
   invalid: (field: string, problem: string) => Error,
 ): void {
-  /** For each open object, its fields so far. A value ends where the next field begins. */
-  const objects: { readonly name: string; readonly start: number; readonly end: number }[][] = [];
+  /** For each open object, the names of its fields so far. */
+  const objects: Set<string>[] = [];
   scan(text, (token, start, end) => {
-    if (token === "{") objects.push([]);
-    if (token === "name") {
-      objects.at(-1)?.push({ name: canonicalName(text.slice(start, end)), start, end });
+    if (token === "{") objects.push(new Set());
+    else if (token === "}") objects.pop();
+    if (token !== "name") return;
+    const name = canonicalName(text.slice(start, end)).slice(1, -1);
+    if (objects.at(-1)?.has(name)) {
+      const shown = name.slice(0, 64);
+      if (objects.length === 1) throw invalid(shown, "is given twice");
+      throw invalid("body", `has an object in which "${shown}" is given twice`);
     }
-    if (token !== "}") return;
-    const fields = objects.pop() ?? [];
-    // Operations occur only in the two outer levels. Comparing at every level would take quadratic
-    // time.
-    if (objects.length > 1) return;
-    const values = new Map<string, string[]>();
-    for (const [at, { name, end: from }] of fields.entries()) {
-      if (!OPERATION_FIELD.test(name)) continue;
-      if (!values.has(name)) values.set(name, []);
-      values.get(name)?.push(text.slice(from, fields[at + 1]?.start ?? start));
-    }
-    for (const [name, all] of values) {
-      if (all.length === 1 || !losesValue(all)) continue;
-      if (name.startsWith('"key')) throw invalid("body", "has an operation with several keys");
-      throw invalid(name.slice(1, -1), "is given twice");
-    }
+    objects.at(-1)?.add(name);
   });
-}
-
-/**
- * Whether keeping only the last value of a repeated field drops a different, non-empty one.
- * @param values the JSON text of each occurrence, with the comma that follows it
- */
-function losesValue(values: readonly string[]): boolean {
-  const all = values.map((value) => canonicalJson(value, "all").replace(/,$/, ""));
-  return all.some((value) => value !== all.at(-1) && !EMPTY_FIELD.test(value));
 }
