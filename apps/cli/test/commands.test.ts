@@ -222,7 +222,7 @@ describe("batch", () => {
       '{"type":"put","key":"\\ud800","value":""}',
       'line 2: the key "\\ud800" has half of a surrogate pair',
     ],
-    ["\xff", "line 2 is not UTF-8"],
+    ["\xff", "not UTF-8 near line 2"],
   ])("refuses %s, names the line, and sends nothing", async (bad, message) => {
     const good = '{"type":"put","key":"k","value":"v"}';
     const stdin = Buffer.from(`${good}\n${bad}\n`, "latin1");

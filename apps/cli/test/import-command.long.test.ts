@@ -213,7 +213,7 @@ describe("a failing import", () => {
     ['{"key":"k","value":"v","ttl":1}', 'line 1: a "put" has no field "ttl"'],
     ['{"key":"k","value":"v","ttlMs":0}', 'line 1: "ttlMs" must be a whole number'],
     ['{"key":{"base64":"*"},"value":""}', "line 1: the key"],
-    ["\xff", "line 1 is not UTF-8"],
+    ["\xff", "not UTF-8 near line 1"],
   ])("names the line that has %s, and sends nothing from that line", async (bad, message) => {
     const stdin = Buffer.from(`${bad}\n${linesOf(1)}`, "latin1");
     const { code, stderr, client } = await titan(["import"], { stdin });

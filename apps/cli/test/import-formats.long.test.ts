@@ -71,7 +71,7 @@ test.each<[("batch" | "txn")[], string]>([
   expect((await titan(words, { stdin, client })).code).toBe(0);
   expect(JSON.stringify(call.mock.calls)).toContain(JSON.stringify(Buffer.from("é")));
   const { code, stderr } = await titan(words, { stdin: Buffer.from(file, "latin1") });
-  expect([code, stderr]).toEqual([2, expect.stringContaining("line 1 is not UTF-8")]);
+  expect([code, stderr]).toEqual([2, expect.stringContaining("not UTF-8 near line 1")]);
 });
 
 test.each(["import", "batch"])(

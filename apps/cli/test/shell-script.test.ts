@@ -194,7 +194,7 @@ describe("a script", () => {
     const stdin = Buffer.from("PUT k \xff\n", "latin1");
     const { code, stderr, client } = await titan([], { stdin });
     expect(code).toBe(2);
-    expect(stderr).toContain("line 1 is not UTF-8");
+    expect(stderr).toContain("not UTF-8 near line 1");
     expect((await client.stored()).size).toBe(0);
   });
 });

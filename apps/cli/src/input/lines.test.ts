@@ -40,6 +40,6 @@ test("an oversized line is refused before it has been read completely", async ()
 
 test("the error for invalid UTF-8 identifies the line", async () => {
   await expect(linesIn(Buffer.from("ok\n\xff\n", "latin1"), 64)).rejects.toThrow(
-    "line 2 is not UTF-8",
+    "not UTF-8 near line 2",
   );
 });

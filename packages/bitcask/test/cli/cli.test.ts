@@ -133,7 +133,7 @@ describe("the bitcask command", () => {
     const machine = portsOver(new MemoryDisk());
     const notText = Buffer.concat([Buffer.from(good(1)), Buffer.of(0xff, 10)]);
     const ran = await run(machine, ["load", DIRECTORY, "--create"], notText);
-    expect(ran.errors).toMatch(/line 2 is not UTF-8; .*; nothing was loaded/);
+    expect(ran.errors).toMatch(/not UTF-8 near line 2; .*; nothing was loaded/);
     const empty = await run(machine, ["load", DIRECTORY], '{"key":"","value":""}\n');
     expect(empty.errors).toContain("line 1: a key must have at least one byte");
     expect(empty.errors).toContain("BITCASK_KEY_EMPTY");

@@ -66,6 +66,6 @@ test.each(["\n", "\r\n", "\r", "\r\r\n"])("lines that end with %j are counted", 
   for (const size of [1, 2, 3, 100]) {
     expect((await read(lines, {}, size)).map(({ line }) => line)).toEqual([1, 3]);
     const invalid = Buffer.from(`${lines}\xff`, "latin1");
-    await expect(read(invalid, {}, size)).rejects.toThrow("line 4 is not UTF-8");
+    await expect(read(invalid, {}, size)).rejects.toThrow("not UTF-8 near line 4");
   }
 });

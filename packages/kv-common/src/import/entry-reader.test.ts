@@ -91,7 +91,7 @@ test.each<[RegExp, string | Buffer, ImportOptions?]>([
   [/after the comma/, '{"a":"b",}'],
   [/surrogate/, '{"a":"\\ud800"}'],
   [/nested/, "[".repeat(20_000)],
-  [/^line 2 is not UTF-8/, Buffer.from('{\n"\xe9":1}', "latin1")],
+  [/^the input is not UTF-8 near line 2/, Buffer.from('{\n"\xe9":1}', "latin1")],
   [/gzip data is truncated/, gzipSync('{"a":"b"}').subarray(0, -3)],
   [/spreadsheet/, "PK\x03\x04"],
   [/UTF-16 without a byte order mark.*--encoding/, Buffer.from("key,value\na,1", "utf16le")],
@@ -208,7 +208,11 @@ test(`any bytes give the same entries or InputError at any chunk size (seed ${se
         // Corrupt gzip data can fail as text before its checksum is reached.
         return bytes[0] === 0x1f ? "refused" : error.message;
       });
-    assert.deepEqual(await outcome(1 + random.nextInt(20)), await outcome());
+    const [inChunks, whole] = [await outcome(1 + random.nextInt(20)), await outcome()];
+    // Invalid text fails its whole chunk, so smaller chunks may name another line, or an earlier fault.
+    if (typeof whole === "string" && whole.includes(" near line "))
+      assert.equal(typeof inChunks, "string");
+    else assert.deepEqual(inChunks, whole);
   }
 });
 

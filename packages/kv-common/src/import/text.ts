@@ -113,18 +113,8 @@ export async function* withoutLoneReturns(text: AsyncIterable<string>): AsyncGen
   }
 }
 
-function validPrefix(decoder: TextDecoder, bytes: Uint8Array): string {
-  let text = "";
-  for (const byte of bytes) {
-    const next = attempt(() => decoder.decode(Uint8Array.of(byte), STREAM));
-    if (next === undefined) break;
-    text += next;
-  }
-  return text;
-}
-
 /**
- * Yields the text of `source`. Invalid bytes are never replaced: they fail after the text before them.
+ * Yields the text of `source`. Invalid bytes are never replaced: their slice of the input fails whole.
  * @param label the character encoding; by default UTF-8, or what a byte order mark names
  * @throws InputError
  */
@@ -140,25 +130,26 @@ export async function* decodeText(source: Bytes, label?: string): AsyncGenerator
 
 async function* decodeAs(encoding: string, bytes: Bytes): AsyncGenerator<string> {
   const decoder = new TextDecoder(encoding, { fatal: true });
-  // A decoder that fails loses its state and reports no offset. So a second decoder stays one slice
-  // behind, and repeats the failed slice byte by byte to find the line.
-  const trailing = new TextDecoder(encoding, { fatal: true });
   // Lines end with LF, or else with CR.
   const ends = { lineFeeds: 0, returns: 0 };
-  const invalid = (): InputError =>
-    new InputError(
-      `line ${1 + (ends.lineFeeds || ends.returns)} is not ${encoding.toUpperCase()}; save it as UTF-8, or import it with --encoding, such as windows-1252`,
+  const count = (text: string): void => {
+    ends.lineFeeds += countNewlines(text);
+    if (ends.lineFeeds === 0) ends.returns += text.split("\r").length - 1;
+  };
+  const invalid = (slice?: Uint8Array): InputError => {
+    // A decoder reports no offset. This estimate is wrong if the slice begins within a character.
+    count(new TextDecoder(encoding).decode(slice).split("\uFFFD", 1).join());
+    return new InputError(
+      `the input is not ${encoding.toUpperCase()} near line ${1 + (ends.lineFeeds || ends.returns)}; save it as UTF-8, or import it with --encoding, such as windows-1252`,
     );
+  };
   for await (const chunk of bytes) {
     for (let at = 0; at < chunk.length; at += SLICE_BYTES) {
       const slice = chunk.subarray(at, at + SLICE_BYTES);
-      const decoded = attempt(() => decoder.decode(slice, STREAM));
-      const text = decoded ?? validPrefix(trailing, slice);
-      ends.lineFeeds += countNewlines(text);
-      if (ends.lineFeeds === 0) ends.returns += text.split("\r").length - 1;
+      const text = attempt(() => decoder.decode(slice, STREAM));
+      if (text === undefined) throw invalid(slice);
+      count(text);
       if (text !== "") yield text;
-      if (decoded === undefined) throw invalid();
-      trailing.decode(slice, STREAM);
     }
   }
   if (attempt(() => decoder.decode()) === undefined) throw invalid();
