@@ -11,6 +11,7 @@ export { bindContext, captureContext, type InContext } from "./async-context.js"
 export { type BackoffBounds, backoffMs, equalJitterMs, fullJitterMs } from "./backoff.js";
 export { ByteReader, ByteWriter, MalformedBytes, writeU32 } from "./bytes.js";
 export { ChurnMap, ChurnSet } from "./churn-map.js";
+export { closeAfter } from "./close-after.js";
 export { DirectoryInUse, DirectoryLock } from "./directory/directory-lock.js";
 export { findDisplacement } from "./directory/directory-watch.js";
 export { HeldDirectory } from "./directory/held-directory.js";

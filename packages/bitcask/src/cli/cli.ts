@@ -11,7 +11,7 @@ import {
   readStoreKeys,
 } from "@titan/kv-common/import";
 import { createEntryReader } from "@titan/kv-common/import-reader";
-import { escapeControls, reasonOf, SystemClock } from "@titan/platform";
+import { closeAfter, escapeControls, reasonOf, SystemClock } from "@titan/platform";
 import { Bitcask } from "../api/bitcask.js";
 import { repair, verify } from "../api/maintenance/on-demand.js";
 import { restore } from "../api/maintenance/restore.js";
@@ -289,11 +289,7 @@ async function withWriter<T>(
   if (ports.store?.fileSystem !== undefined) return withStore(line, ports, "write", work);
   const opening = openAsGuest(directoryOf(line), await storeOptions(line, ports));
   const db = await opening.finally(() => line.index && ports.showStatus?.(""));
-  try {
-    return await work(db);
-  } finally {
-    await db.close();
-  }
+  return closeAfter(db, () => work(db));
 }
 
 async function storeOptions(line: CommandLine, ports: CliPorts): Promise<BitcaskOptions> {
@@ -322,11 +318,7 @@ async function withStore<T>(
     ...(await storeOptions(line, ports)),
     readOnly: access === "read",
   }).finally(() => line.index && ports.showStatus?.(""));
-  try {
-    return await work(db);
-  } finally {
-    await db.close();
-  }
+  return closeAfter(db, () => work(db));
 }
 
 async function print(

@@ -1,27 +1,23 @@
 /** Writes a file under a temporary name, syncs it, and only then gives it its name. */
 import { type FileHandle, link, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
-import { NodeFileSystem } from "@titan/platform";
+import { closeAfter, NodeFileSystem } from "@titan/platform";
 import { isUnableToLink } from "../model/system/file-system-limits.js";
 
 /** Only the owner can read the file. @throws Error when the file exists; it stays as it was */
 export async function writeNewFile(path: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
   const aside = `${path}.${process.pid}.partial`;
   const file = await create(aside);
-  try {
-    try {
+  await closeAfter({ close: () => rm(aside, { force: true }) }, async () => {
+    await closeAfter(file, async () => {
       for await (const chunk of chunks) await file.writeFile(chunk);
       await file.sync();
-    } finally {
-      await file.close();
-    }
+    });
     await nameAnew(aside, path).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== "EEXIST") throw error;
       throw new Error(`${path} already exists and was not changed`, { cause: error });
     });
-  } finally {
-    await rm(aside, { force: true });
-  }
+  });
   await new NodeFileSystem().syncDirectory(dirname(path));
 }
 

@@ -1,5 +1,6 @@
 /** An open store: wires its parts together, and closes them in order. `open-store.ts` opens it. */
 
+import { closeAfter } from "@titan/platform";
 import type { FileSet } from "../files/file-set.js";
 import { withFiles, withProgress, withTime } from "../files/manifest-store.js";
 import type { KeyIndex } from "../index/key-index.js";
@@ -155,21 +156,23 @@ export class Store {
     if (this.isReadOnly) return this.files.closeAll().finally(() => this.#cache?.clear());
     // Reading the image in the background would delay every step of closing.
     void this.parts.image.stop();
-    try {
+    await closeAfter({ close: () => this.#release() }, async () => {
       await this.#stopWriting();
       // No writes run during or after this, so the recorded file sizes stay correct.
       await this.queue.exclusively(() => this.#endCleanly());
-    } finally {
-      this.feed.close(storeClosed());
-      await this.parts.log.disk.settle();
-      this.queue.stop();
-      // Calls that were still queued may have read values.
-      this.#cache?.clear();
-      await this.parts.image.stop();
-      await this.files.closeAll();
-      await this.parts.lock?.release();
-    }
+    });
     this.health.assertSound();
+  }
+
+  async #release(): Promise<void> {
+    this.feed.close(storeClosed());
+    await this.parts.log.disk.settle();
+    this.queue.stop();
+    // Calls that were still queued may have read values.
+    this.#cache?.clear();
+    await this.parts.image.stop();
+    await this.files.closeAll();
+    await this.parts.lock?.release();
   }
 
   async #stopWriting(): Promise<void> {

@@ -81,7 +81,7 @@ export class HintCursor {
       isKeptOpen = true;
       return cursor;
     } finally {
-      if (!isKeptOpen) await file.close();
+      if (!isKeptOpen) await file.close().catch(() => undefined);
     }
   }
 

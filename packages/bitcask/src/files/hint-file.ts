@@ -4,6 +4,7 @@
  */
 import { crc32 } from "node:zlib";
 import {
+  closeAfter,
   type FileHandle,
   type FileSystem,
   unlinkIfPresent,
@@ -65,11 +66,7 @@ export class HintBuilder {
   /** Writes and syncs a ".tmp" file, then renames it. After a failure the caller removes it. */
   async save(fileSystem: FileSystem, path: string, file: DataFile, storeId: string): Promise<void> {
     const handle = await fileSystem.open(`${path}.tmp`, "create-exclusive");
-    try {
-      await this.#write(handle, file, storeId);
-    } finally {
-      await handle.close();
-    }
+    await closeAfter(handle, () => this.#write(handle, file, storeId));
     await fileSystem.rename(`${path}.tmp`, path);
   }
 

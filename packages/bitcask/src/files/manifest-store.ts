@@ -1,5 +1,6 @@
 /** Replaces the manifest atomically, one replacement at a time. */
 import {
+  closeAfter,
   type FileHandle,
   type FileSystem,
   isOutOfDescriptors,
@@ -101,12 +102,10 @@ export class ManifestStore {
     try {
       const bytes = await readSmallFile(this.#fileSystem, path);
       const handle = await this.#fileSystem.open(path, "read-write");
-      try {
+      await closeAfter(handle, async () => {
         if (bytes !== undefined) await handle.write(bytes, 0);
         await handle.sync();
-      } finally {
-        await handle.close();
-      }
+      });
       await this.#syncNames();
     } catch (error) {
       if (isShortage(error)) throw writeFailure(error, "write", path, "not-applied");
@@ -174,7 +173,7 @@ export class ManifestStore {
       handle = await this.#createAnew(path);
       await handle.write(bytes, 0);
     } catch (error) {
-      await handle?.close();
+      await handle?.close().catch(() => undefined);
       await this.#fileSystem.unlink(path).catch(() => undefined);
       if (!isShortage(error))
         throw this.#health.poisonByIo("BITCASK_WRITE_FAILED", "write", path, error);

@@ -8,7 +8,7 @@
  * reserve that a merge needs, and data files are kept small enough to be merged within the reserve.
  */
 
-import type { FileHandle, FileSystem } from "@titan/platform";
+import { closeAfter, type FileHandle, type FileSystem } from "@titan/platform";
 import { BitcaskError, isBitcaskError } from "../model/errors.js";
 import { isOutOfSpace } from "../model/system/io-errors.js";
 import { IMAGE_NAME } from "./format/image-format.js";
@@ -207,11 +207,7 @@ export class SpareSpace {
 
   async #change(work: (handle: FileHandle) => Promise<void>): Promise<void> {
     const handle = await this.#fileSystem.open(this.#path, "read-write");
-    try {
-      await work(handle);
-    } finally {
-      await handle.close();
-    }
+    await closeAfter(handle, () => work(handle));
   }
 }
 

@@ -2,7 +2,7 @@
  * Reads around bad sectors. One bad sector normally fails the whole read. Here its block reads as
  * zeros instead, so it counts as damage and the rest of the file can be recovered.
  */
-import { type FileHandle, type FileSystem, posixCode } from "@titan/platform";
+import { closeAfter, type FileHandle, type FileSystem, posixCode } from "@titan/platform";
 
 const BLOCK_BYTES = 4096;
 
@@ -48,13 +48,11 @@ export async function readHead(
 ): Promise<Buffer | undefined> {
   const handle = await openIfPresent(fileSystem, path);
   if (handle === undefined) return undefined;
-  try {
+  return closeAfter(handle, async () => {
     const bytes = Buffer.alloc(size);
     await handle.read(bytes, 0);
     return bytes;
-  } finally {
-    await handle.close();
-  }
+  });
 }
 
 /** Opens a file for reading; `undefined` when it is not there, or was removed this moment. */

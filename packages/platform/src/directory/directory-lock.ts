@@ -16,6 +16,7 @@
  */
 
 import { posixCode } from "../any-realm.js";
+import { closeAfter } from "../close-after.js";
 import type { BasicFileSystem, DirectoryGuard, Liveness, ProcessTable, Random } from "../ports.js";
 import { createSyncedFile, readSmallFile, unlinkIfPresent } from "../system/small-file.js";
 import { UNSHARED_FILE } from "./directory-guard.js";
@@ -216,13 +217,11 @@ class LockAttempt {
       if (rival !== undefined) await this.#removeDead(claim, rival);
       return;
     }
-    try {
+    await closeAfter({ close: () => this.remove(claim) }, async () => {
       // Another process may have taken over since the record was read, so it is read again.
       const current = await this.#holderOf(name);
       if (current?.nonce === holder.nonce) await this.remove(name);
-    } finally {
-      await this.remove(claim);
-    }
+    });
   }
 
   async #assertDead(holder: LockRecord): Promise<void> {

@@ -2,6 +2,7 @@
  * The machine's disk behind the {@link FileSystem} port. Short reads and writes are continued;
  * errors pass through unchanged, with their POSIX code.
  */
+
 import * as fs from "node:fs";
 // This is imported by name, because a lookup in the module on each read costs as much as finding
 // the key.
@@ -9,6 +10,7 @@ import { readSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { posixCode } from "../any-realm.js";
+import { closeAfter } from "../close-after.js";
 import { refOnDisk, statusOf } from "../directory/directory-ref.js";
 import type { DirectoryRef, FileHandle, FileStat, FileSystem, OpenMode } from "../ports.js";
 import { availableBytes, isHeldOpen, isUnableToSync } from "../system/disk-limits.js";
@@ -184,11 +186,7 @@ export class NodeFileSystem implements FileSystem {
     if (process.platform === "win32") return;
     try {
       const descriptor = await openAsync(directory, "r", 0);
-      try {
-        await fsyncAsync(descriptor);
-      } finally {
-        await closeAsync(descriptor);
-      }
+      await closeAfter({ close: () => closeAsync(descriptor) }, () => fsyncAsync(descriptor));
     } catch (error) {
       if (!isUnableToSync(error)) throw error;
       this.unsynced.add(directory);

@@ -1,6 +1,7 @@
 /** Reads and writes small files as a whole. */
 
 import { posixCode } from "../any-realm.js";
+import { closeAfter } from "../close-after.js";
 import type { BasicFileSystem } from "../ports.js";
 import { syncNames } from "./disk-limits.js";
 
@@ -12,13 +13,11 @@ export async function readSmallFile(
   if ((await fileSystem.stat(path)) === undefined) return undefined;
   try {
     const handle = await fileSystem.open(path, "read");
-    try {
+    return await closeAfter(handle, async () => {
       // The size comes from the handle, because the file may have been replaced since `stat`.
       const bytes = Buffer.alloc(await handle.size());
       return bytes.subarray(0, await handle.read(bytes, 0));
-    } finally {
-      await handle.close();
-    }
+    });
   } catch (error) {
     if (posixCode(error) === "ENOENT") return undefined;
     throw error;

@@ -71,8 +71,8 @@ export async function openHost(
     return { host, log, transport, close };
   } catch (error) {
     snapshots?.release();
-    await transport.close();
-    await log.close();
+    await transport.close().catch(() => undefined);
+    await log.close().catch(() => undefined);
     throw error;
   }
 }

@@ -1,6 +1,6 @@
 /** Starts a member on injected ports: opens its log and host, and bootstraps, joins or restarts. */
 
-import { guardListener, reasonOf } from "@titan/platform";
+import { closeAfter, guardListener, reasonOf } from "@titan/platform";
 import { isEmpty } from "../host/group/bootstrap.js";
 import { OBSERVER_METHODS } from "../host/guarded-observer.js";
 import type { HostObserver } from "../host/observer.js";
@@ -57,14 +57,11 @@ export async function startService(deps: ServiceDeps, settings: Settings): Promi
   const log = await RaftWal.open(fileSystem.join(directory, "log"), ports, settings.log);
   let snapshots: HostDirectory | undefined;
   let host: RaftHost | undefined;
-  const release = async (): Promise<void> => {
-    try {
-      await (host ?? channel).close();
-    } finally {
-      if (host === undefined) snapshots?.release();
-      await log.close();
-    }
+  const closeFiles = (): Promise<void> => {
+    if (host === undefined) snapshots?.release();
+    return log.close();
   };
+  const release = () => closeAfter({ close: closeFiles }, () => (host ?? channel).close());
   const open = async (started: RaftHost): Promise<RunningService> => {
     const { compaction = {}, maxCommandBytes } = settings;
     const room = Math.min(HEADER_BYTES, log.maxBatchBytes >> 3);

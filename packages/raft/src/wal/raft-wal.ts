@@ -3,7 +3,7 @@
  * format is in `docs/formats/raft-log.md`.
  */
 
-import { ChurnMap } from "@titan/platform";
+import { ChurnMap, closeAfter } from "@titan/platform";
 import type { LogStorage } from "../core/storage.js";
 import type { ActiveSegment, PlacedRecord } from "./active-segment.js";
 import { AppendQueue, type AppendReceipt } from "./append-queue.js";
@@ -235,12 +235,13 @@ export class RaftWal {
   async #close(): Promise<void> {
     await this.#collector.settle();
     await this.#queue.settle();
-    try {
-      if (!this.#context.health.isPoisoned) await this.#vouch();
-    } finally {
+    const close = async (): Promise<void> => {
       await this.#releaseFiles();
       await this.#lock.release();
-    }
+    };
+    await closeAfter({ close }, async () => {
+      if (!this.#context.health.isPoisoned) await this.#vouch();
+    });
   }
 
   async #releaseFiles(): Promise<void> {

@@ -100,7 +100,7 @@ export class SegmentPreparer {
       await this.#synced(directory, syncNames(fileSystem, directory));
       return { segment: { number, bytes: segmentBytes, salt }, handle };
     } catch (error) {
-      await handle?.close();
+      await handle?.close().catch(() => undefined);
       // If the draft cannot be removed here, the next open removes it.
       await unlinkIfPresent(fileSystem, draft).catch(() => undefined);
       if (isRaftWalError(error)) throw error;

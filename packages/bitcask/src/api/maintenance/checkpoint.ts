@@ -7,6 +7,7 @@
 import type { CallOptions } from "@titan/kv-common";
 import {
   checkOptions,
+  closeAfter,
   createSyncedFile,
   type FileSystem,
   posixCode,
@@ -142,11 +143,7 @@ async function copyImage(image: ImageCopy, target: CopyTarget): Promise<number |
   const path = target.claim(IMAGE_NAME);
   try {
     const handle = await fileSystem.open(path, "create-exclusive");
-    try {
-      return (await image(handle)).contentsCrc;
-    } finally {
-      await handle.close();
-    }
+    return (await closeAfter(handle, () => image(handle))).contentsCrc;
   } catch {
     await unlinkIfPresent(fileSystem, path);
     return undefined;

@@ -4,7 +4,7 @@
  * key. Without a current manifest, the deletions that merges have dropped count as lost records.
  */
 import { toLatin1 } from "@titan/kv-common";
-import type { FileHandle, FileSystem } from "@titan/platform";
+import { closeAfter, type FileHandle, type FileSystem } from "@titan/platform";
 import { openStore } from "../../engine/open/open-store.js";
 import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
 import { CONTROL, createRecordHeader, keyOf, TOMBSTONE } from "../../files/format/record-format.js";
@@ -68,13 +68,11 @@ export class Losses {
       const hitsRecords = ({ kind, file, offset, bytes }: Damage): boolean =>
         kind === "data" && file === path && offset + bytes > DATA_HEADER_BYTES && offset < end;
       const handle = withoutBadBlocks(await fileSystem.open(path, "read"));
-      try {
+      await closeAfter(handle, async () => {
         for (const damage of damages.items.filter(hitsRecords)) {
           await losses.#addDamage(damage, file, handle, sequenceAfter(id, files));
         }
-      } finally {
-        await handle.close();
-      }
+      });
     }
     return losses;
   }
@@ -90,7 +88,7 @@ export class Losses {
     const unknown: KeyInDoubt[] = [];
     let count = 0;
     const store = await openStore(directory, { ...options, readOnly: true, ordered: true });
-    try {
+    await closeAfter(store, async () => {
       for await (const { key, sequence } of store.scans.records({}, false)) {
         const reason = this.#reasonFor(key, sequence);
         if (reason === undefined) continue;
@@ -98,9 +96,7 @@ export class Losses {
         if (list.length < MAX_LISTED) list.push({ key, reason });
         count += 1;
       }
-    } finally {
-      await store.close();
-    }
+    });
     const keysInDoubt = [...known, ...unknown].slice(0, MAX_LISTED);
     return { keysInDoubt, moreKeysInDoubt: count - keysInDoubt.length };
   }

@@ -8,7 +8,7 @@
  * `damaged-<n>`, the manifest is replaced, and only then the original names are removed.
  */
 
-import { type FileSystem, syncNames } from "@titan/platform";
+import { closeAfter, type FileSystem, syncNames } from "@titan/platform";
 import { MergeOutput } from "../../engine/merge/merge-output.js";
 import { type DirectoryContext, dataFileId } from "../../engine/open/directory.js";
 import { lockStore } from "../../engine/open/lock-file.js";
@@ -69,18 +69,14 @@ export async function repairStore(
     await surveyStore({ fileSystem: resolved.fileSystem, directory });
     const keys = await KeyRing.open(options.encryption, resolved.random);
     const lock = await lockStore(resolved, directory);
-    let report: RepairReport;
-    let losses: Losses;
-    try {
+    const [mended, losses] = await closeAfter({ close: () => lock.release() }, async () => {
       const { clock, random } = resolved;
       const context = { fileSystem: lock.fileSystem, directory, clock, random, isLocked: true };
       const examination = await examineStore(context, keys, options.onProgress);
-      losses = await Losses.of(context.fileSystem, examination);
-      report = await mend(context, resolved, examination, keys);
-    } finally {
-      await lock.release();
-    }
-    report = await withIndex(report, directory, resolved);
+      const found = await Losses.of(context.fileSystem, examination);
+      return [await mend(context, resolved, examination, keys), found] as const;
+    });
+    const report = await withIndex(mended, directory, resolved);
     return losses.isEmpty
       ? report
       : await withDoubts(report, losses.findDoubts(directory, resolved));
@@ -294,17 +290,15 @@ async function salvageFile(
   try {
     if (examined.salt !== undefined) {
       const handle = withoutBadBlocks(await fileSystem.open(member.path, "read"));
-      try {
-        const { salt, cipher } = examined;
-        const source = { handle, salt, cipher, path: member.path };
+      const { salt, cipher } = examined;
+      const source = { handle, salt, cipher, path: member.path };
+      await closeAfter(handle, async () => {
         for (const { from, to } of goodRanges(range, examination.badRanges)) {
           const flushing = everyMegabyte(() => output.flushIfLarge());
           const stop = await scanRecords(source, from, to, visit, flushing);
           if (stop.fault !== undefined) throw changed(member.path, stop.offset);
         }
-      } finally {
-        await handle.close();
-      }
+      });
       for (const { key, sequence } of examination.knownDeletions) {
         output.add({ key, value: undefined, expiresAt: 0 }, sequence, 0);
       }

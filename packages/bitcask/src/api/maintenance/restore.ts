@@ -3,7 +3,7 @@
  * opened.
  */
 
-import { isBytes } from "@titan/platform";
+import { closeAfter, isBytes } from "@titan/platform";
 import { absolutePath } from "../../engine/open/directory.js";
 import { dataFileName } from "../../files/data-file.js";
 import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../../files/format/data-file-header.js";
@@ -79,7 +79,7 @@ export async function restore(
   } catch (error) {
     throw writeFailure(error, "restore into", directory);
   } finally {
-    await reader.close();
+    await reader.close().catch(() => undefined);
   }
 }
 
@@ -130,7 +130,7 @@ async function restoreFile(
 ): Promise<Frame> {
   const name = dataFileName(file.id);
   const handle = await target.fileSystem.open(target.claim(name), "create-exclusive");
-  try {
+  return closeAfter(handle, async () => {
     let written = 0;
     let frame = await reader.frame();
     for (; frame.type === DATA_FRAME; frame = await reader.frame()) {
@@ -147,9 +147,7 @@ async function restoreFile(
     if (written !== file.bytes) throw reader.damaged("a file is not complete");
     await handle.sync();
     return frame;
-  } finally {
-    await handle.close();
-  }
+  });
 }
 
 interface Frame {

@@ -84,7 +84,7 @@ export async function examineStore(
       const found = await examineData(context, survey, keys, onProgress, check);
       return { ...found, index: isOutdated ? "unchecked" : await examineIndex(found, check) };
     } finally {
-      await check?.close();
+      await check?.close().catch(() => undefined);
     }
   }
 }
@@ -238,8 +238,8 @@ async function examineFile(
       hint === undefined ? "missing" : hintFault === undefined ? "sound" : "damaged";
     return { member, examination, salt, cipher, range, hint: hintState, mustBeSalvaged };
   } finally {
-    if (typeof hint === "object") await hint.close();
-    await handle.close();
+    if (typeof hint === "object") await hint.close().catch(() => undefined);
+    await handle.close().catch(() => undefined);
   }
 }
 

@@ -305,7 +305,7 @@ async function isLeftoverData(
     if (header.storeId !== manifest.storeId) return false;
     if (header.isMerged) return true;
   } finally {
-    await handle.close();
+    await handle.close().catch(() => undefined);
   }
   const message =
     `${path} belongs to the store and holds records, but the manifest does not list it: the ` +

@@ -8,6 +8,7 @@
  */
 
 import {
+  closeAfter,
   type FileHandle,
   type FileSystem,
   unlinkIfPresent,
@@ -169,12 +170,7 @@ export class IndexImageFile {
       await removal;
       await unlinkIfPresent(fileSystem, aside);
       const handle = await fileSystem.open(aside, "create-exclusive");
-      let header: ImageHeader;
-      try {
-        header = await write(handle);
-      } finally {
-        await handle.close();
-      }
+      const header = await closeAfter(handle, () => write(handle));
       await register?.(header);
       await fileSystem.rename(aside, this.#path);
       this.#kept = undefined;

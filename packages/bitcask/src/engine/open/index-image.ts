@@ -153,7 +153,7 @@ export async function openIndexImage(
       const file = await openContents(handle, cipher);
       image = typeof file === "string" ? file : await readContents(path, file, about);
     } finally {
-      if (!(image instanceof IndexImage)) await handle.close();
+      if (!(image instanceof IndexImage)) await handle.close().catch(() => undefined);
     }
   } catch (error) {
     if (!isRangeError(error)) return readFault(error);

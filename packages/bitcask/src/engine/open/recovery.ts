@@ -167,7 +167,7 @@ export class Recovery {
       file.handle = handle;
       return file;
     } catch (error) {
-      await handle.close();
+      await handle.close().catch(() => undefined);
       throw error;
     }
   }

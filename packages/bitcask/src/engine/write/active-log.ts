@@ -242,7 +242,7 @@ export class ActiveLog {
       }));
     } catch (error) {
       // If the store is poisoned, the manifest on disk may already list the new file, so keep it.
-      if (this.#parts.health.isPoisoned) await created.handle?.close();
+      if (this.#parts.health.isPoisoned) await created.handle?.close().catch(() => undefined);
       else await this.#discard(created);
       throw error;
     }

@@ -94,7 +94,7 @@ export class IndexCheck {
     try {
       await check.#unlessDamaged(async () => check.#runs.keepOpen());
     } catch (error) {
-      await check.close();
+      await check.close().catch(() => undefined);
       throw error;
     }
     return check;

@@ -151,7 +151,7 @@ class Rebuild extends RecordSink implements RebuiltIndex {
         await this.#slices.pause();
       }
     } finally {
-      await hint.close();
+      await hint.close().catch(() => undefined);
     }
     if (hint.fault !== undefined) return hint.fault;
     this.hintEntriesLoaded += header.entryCount;

@@ -8,7 +8,7 @@
  * Truncating at the first bad checksum could drop acknowledged data (Alagappan et al., FAST 2018).
  */
 
-import type { FileHandle, FileSystem } from "@titan/platform";
+import { closeAfter, type FileHandle, type FileSystem } from "@titan/platform";
 import type { DataFile } from "../../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../../files/format/data-file-header.js";
 import {
@@ -98,11 +98,7 @@ export async function readHint(
   const about = { fileId: file.id, storeId, salt: file.salt, cipher: file.cipher };
   const hint = await HintCursor.open(await fileSystem.open(path, "read"), about, file.size);
   if (typeof hint !== "object") return hint;
-  try {
-    return await slices.run(checkEntries(hint, file));
-  } finally {
-    await hint.close();
-  }
+  return closeAfter(hint, () => slices.run(checkEntries(hint, file)));
 }
 
 function* checkEntries(hint: HintCursor, file: DataFile): Generator<void, CheckedHint | string> {

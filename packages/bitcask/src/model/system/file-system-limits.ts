@@ -1,5 +1,5 @@
 /** Fallbacks for what some file systems (network shares, exFAT, FUSE) cannot do. */
-import { type FileHandle, type FileSystem, posixCode } from "@titan/platform";
+import { closeAfter, type FileHandle, type FileSystem, posixCode } from "@titan/platform";
 
 const COPY_CHUNK_BYTES = 1024 * 1024;
 
@@ -45,21 +45,17 @@ export async function linkOrCopy(
 }
 
 async function copyFile(source: FileHandle, fileSystem: FileSystem, to: string): Promise<void> {
-  try {
+  await closeAfter(source, async () => {
     const target = await fileSystem.open(to, "create-exclusive");
-    try {
+    await closeAfter(target, async () => {
       const chunk = Buffer.allocUnsafe(COPY_CHUNK_BYTES);
       for (let position = 0, count = -1; count !== 0; position += count) {
         count = await source.read(chunk, position);
         await target.write(chunk.subarray(0, count), position);
       }
       await target.sync();
-    } finally {
-      await target.close();
-    }
-  } finally {
-    await source.close();
-  }
+    });
+  });
 }
 
 /** Linux, macOS, Windows, NFS, FUSE and network disks may leave these in any folder. */

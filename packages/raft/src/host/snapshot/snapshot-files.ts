@@ -98,7 +98,7 @@ export class SnapshotFiles {
       try {
         yield* readAll(handle, from);
       } finally {
-        await handle.close();
+        await handle.close().catch(() => undefined);
       }
     } finally {
       await this.release(name);

@@ -55,7 +55,7 @@ export async function recover(context: WalContext): Promise<Recovered> {
     if (identity === undefined) await writeIdentity(fileSystem, directory, logId);
     return recovered;
   } catch (error) {
-    await recovered?.active.close();
+    await recovered?.active.close().catch(() => undefined);
     throw error;
   } finally {
     await closeAll(set.readers);
@@ -101,7 +101,7 @@ async function reopen(context: WalContext, set: SegmentSet, logId: LogId): Promi
     }
     await guard(context, "sync", directory, () => syncNames(fileSystem, directory));
   } catch (error) {
-    await prepared.handle.close();
+    await prepared.handle.close().catch(() => undefined);
     throw error;
   }
   const position = { ...tail, firstSegment: scan.firstSegment };
@@ -146,7 +146,7 @@ async function reviveTail(
     await guard(context, "sync", path, () => handle.sync());
     return { segment, handle };
   } catch (error) {
-    await handle.close();
+    await handle.close().catch(() => undefined);
     throw error;
   }
 }

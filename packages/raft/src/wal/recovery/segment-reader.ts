@@ -167,8 +167,9 @@ export async function openSegments(
   return { readers, broken, logId };
 }
 
+/** Never rejects, since the files were only read. */
 export async function closeAll(readers: readonly SegmentReader[]): Promise<void> {
-  for (const reader of readers) await reader.close();
+  for (const reader of readers) await reader.close().catch(() => undefined);
 }
 
 async function openSegment(
@@ -188,7 +189,7 @@ async function openSegment(
     await handle.close();
     return region(number, 0, fileBytes, header);
   } catch (error) {
-    await handle.close();
+    await handle.close().catch(() => undefined);
     throw error;
   }
 }
