@@ -43,13 +43,11 @@ export function adaptKeepalive(
   session: Http2Session,
   options: KeepaliveOptions,
 ): (bytes: number) => void {
-  let onData = adapted.get(session);
-  if (onData === undefined) {
-    onData = answerPingsByData(session);
+  return adapted.getOrInsertComputed(session, () => {
+    const onData = answerPingsByData(session);
     extendPingDeadlines(session, options);
-    adapted.set(session, onData);
-  }
-  return onData;
+    return onData;
+  });
 }
 
 /**

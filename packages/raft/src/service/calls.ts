@@ -19,22 +19,16 @@ export class Call {
   error: RaftServiceError | undefined;
   /** Ends the current wait. */
   wake: () => void = () => undefined;
-  readonly ended: Promise<never>;
+  readonly #end = Promise.withResolvers<never>();
+  readonly ended: Promise<never> = this.#end.promise;
   /** The time after which too little of the timeout is left to start a command. */
   lateAtMs = 0;
-  #reject: (error: Error) => void = () => undefined;
-
-  constructor() {
-    this.ended = new Promise((_, reject) => {
-      this.#reject = reject;
-    });
-  }
 
   end({ code, message, cause }: Pick<RaftServiceError, "code" | "message" | "cause">): void {
     const outcome = this.isUncertain ? "unknown" : "not-applied";
     const init = { code, outcome, message: `${message} (outcome: ${outcome})` } as const;
     this.error ??= new RaftServiceError(init, cause === undefined ? {} : { cause });
-    this.#reject(this.error);
+    this.#end.reject(this.error);
     this.wake();
   }
 }

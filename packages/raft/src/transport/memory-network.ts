@@ -248,10 +248,7 @@ export class MemoryStream implements OutgoingStream {
   readonly #onSettled: () => void;
   #isDone = false;
   #failure: RaftTransportError | undefined;
-  #finish: () => void = () => undefined;
-  readonly #finished = new Promise<void>((resolve) => {
-    this.#finish = resolve;
-  });
+  readonly #finished = Promise.withResolvers<void>();
 
   constructor(network: MemoryNetwork, ends: readonly NodeId[], onSettled: () => void) {
     this.#network = network;
@@ -265,14 +262,14 @@ export class MemoryStream implements OutgoingStream {
     const copy = new Uint8Array(chunk);
     await new Promise<void>((resolve) => this.#network.later(resolve));
     this.#assertUsable();
-    await Promise.race([this.chunks.push(copy), this.#finished]);
+    await Promise.race([this.chunks.push(copy), this.#finished.promise]);
     this.#assertUsable();
   }
 
   async end(): Promise<void> {
     this.#assertUsable();
     this.#network.later(() => this.chunks.end());
-    await this.#finished;
+    await this.#finished.promise;
     this.#assertUsable();
   }
 
@@ -288,7 +285,7 @@ export class MemoryStream implements OutgoingStream {
     this.#isDone = true;
     this.#failure = failure;
     this.chunks.abandon();
-    this.#finish();
+    this.#finished.resolve();
     this.#onSettled();
   }
 

@@ -56,8 +56,7 @@ export function warmRange(
   wanted: Extent,
 ): Promise<void> | undefined {
   if (!state.store.reader.isSlow) return undefined;
-  const warmings = warmingsOf.get(state) ?? new Map<string, Warming>();
-  warmingsOf.set(state, warmings);
+  const warmings = warmingsOf.getOrInsertComputed(state, () => new Map<string, Warming>());
   const name = JSON.stringify([range.from, range.to, range.reverse, wanted.bytes]);
   const running = warmings.get(name);
   if (running !== undefined) {

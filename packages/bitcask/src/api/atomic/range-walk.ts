@@ -129,8 +129,7 @@ export async function deleteRange(
 ): Promise<number> {
   const settings = state.store.options;
   const limit = limitWrites(state.store, options);
-  const holds = emptyHolds.get(state) ?? new Holds(state);
-  emptyHolds.set(state, holds);
+  const holds = emptyHolds.getOrInsertComputed(state, () => new Holds(state));
   const sync = toSyncMode(options, settings.sync);
   const batchBytes = state.store.keydir.persistent === undefined ? BATCH_BYTES : DISK_BATCH_BYTES;
   const maxBytes = Math.min(batchBytes, settings.maxBatchBytes);

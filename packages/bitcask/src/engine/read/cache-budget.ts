@@ -142,9 +142,7 @@ const groupBudgets = new WeakMap<object, CacheBudget>();
 /** A store's own budget, or that of its `cacheGroup`. */
 export function budgetOf(maxBytes: number, group: object | undefined): CacheBudget {
   if (group === undefined) return new CacheBudget(maxBytes);
-  const budget = groupBudgets.get(group) ?? new CacheBudget(maxBytes, () => true);
-  groupBudgets.set(group, budget);
-  return budget;
+  return groupBudgets.getOrInsertComputed(group, () => new CacheBudget(maxBytes, () => true));
 }
 
 /**

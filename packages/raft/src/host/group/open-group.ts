@@ -73,10 +73,7 @@ export async function openGroup(host: GroupHost, init: GroupInit): Promise<Hoste
   // `onFiles` and `onMachine` wrap snapshot file and state machine failures in a `RaftHostError`.
   await onFiles(files.clean(group, snapshotFile(snapshot)));
   const sessions = new SessionTable();
-  let fail: (error: unknown) => void = () => undefined;
-  const failed = new Promise<unknown>((resolve) => {
-    fail = resolve;
-  });
+  const { promise: failed, resolve: fail } = Promise.withResolvers<unknown>();
   const skipThrough = await onMachine(() => openState({ machine, sessions, host }, storage, fail));
   const { electionTicks, heartbeatTicks } = host.options;
   const lease = leaseOf(host, !isFounded);

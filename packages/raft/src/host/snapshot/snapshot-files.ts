@@ -152,8 +152,7 @@ export class SnapshotFiles {
   #note(name: string): void {
     const group = groupOf(name);
     if (group === undefined) return;
-    const names = this.#names.get(group) ?? new Set();
-    this.#names.set(group, names.add(name));
+    this.#names.getOrInsert(group, new Set()).add(name);
   }
 
   #forget(name: string): void {

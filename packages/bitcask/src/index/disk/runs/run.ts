@@ -190,13 +190,10 @@ export class Run {
     const isFilter = missing.offset >= 0 && missing.offset >= this.tail.filterOffset;
     const { offset, size } = (isFilter && this.#filterGroup(missing.offset)) || missing;
     const blockBytes = missing.size;
-    let fetch = this.#fetches.get(offset);
-    if (fetch === undefined) {
+    return this.#fetches.getOrInsertComputed(offset, () => {
       const reading = offset < 0 ? this.load() : this.#fetch(offset, size, blockBytes, blockClass);
-      fetch = reading.finally(() => this.#fetches.delete(offset));
-      this.#fetches.set(offset, fetch);
-    }
-    return fetch;
+      return reading.finally(() => this.#fetches.delete(offset));
+    });
   }
 
   /** Checks and decrypts a block in place. @throws BitcaskError `BITCASK_CORRUPT` */
