@@ -1,5 +1,4 @@
 export {
-  type ActiveTransaction,
   bytesValues,
   type Change,
   classifyError,

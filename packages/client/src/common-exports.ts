@@ -1,6 +1,5 @@
 /** What the entry points of both clients, gRPC and fetch, export. */
 export type {
-  ActiveTransaction,
   Change,
   ErrorKind,
   JsonInput,

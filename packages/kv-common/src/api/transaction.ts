@@ -65,9 +65,6 @@ export interface Transaction<V = string, K extends Key = string, W = V> {
   view<T>(options: { readonly values: UncheckedValues<T> }): Transaction<T, K>;
 }
 
-/** @deprecated Use {@link Transaction}. */
-export type ActiveTransaction<V = string, K extends Key = string, W = V> = Transaction<V, K, W>;
-
 export type TransactionCallback<T, V = string, K extends Key = string, W = V> = (
   tx: Transaction<V, K, W>,
 ) => T | PromiseLike<T>;
