@@ -125,7 +125,10 @@ test("no file that a browser loads uses a newer built-in, and planted uses are f
   const files = await loadedFiles();
   expect(files).toEqual(expect.arrayContaining(["packages/client/src/call/updater.ts"]));
   const planted = "test/support/newer-built-ins.ts";
-  const lines = readFileSync(join(ROOT, planted), "utf8").split("\n");
+  const lines = readFileSync(
+    new URL("./support/newer-built-ins.ts", import.meta.url),
+    "utf8",
+  ).split("\n");
   const expected = lines.flatMap((line, at) => {
     const name = / \/\/ (\S+)$/.exec(line)?.[1];
     return name === undefined ? [] : [`${planted}:${at + 1} ${name}`];
