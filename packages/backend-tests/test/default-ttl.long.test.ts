@@ -93,7 +93,7 @@ describe.each(["cluster", "test server"])("%s", (backend) => {
     expect(await expiringKeys(db)).toEqual([]);
   });
 
-  test("a store that cannot skip it, like a node of 0.8.0, is refused and stays empty", async () => {
+  test("a store that cannot skip it is refused and stays empty", async () => {
     const db = await create("unable", TTL);
     const view = (options: object) => db.view(Object.fromEntries(Object.entries(options)));
     const unable = { view } as unknown as TitanClient;

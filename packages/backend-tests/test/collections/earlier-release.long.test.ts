@@ -1,16 +1,19 @@
-/** An index of several fields gains its missing entries beside a program of release 0.8.0. */
+/** Indexes are built beside a program of the last release. */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Bitcask } from "@titan/bitcask";
 import { openCollection } from "@titan/collections";
 import { beforeAll, describe, expect, test } from "vitest";
-import { buildRelease, canBuildRelease } from "../../../../test/released/build-release.mjs";
+import {
+  canInstallRelease,
+  checkoutOf,
+  lastRelease,
+} from "../../../../apps/node/test/releases/install-release.mjs";
 
-const RELEASE = "9f12b701c";
+const RELEASE = lastRelease();
 const IN_BERN = { prefix: ["Bern"] } as const;
 const city = { fields: ["city", "age"], unique: true } as const;
 const OPTIONS = { key: "id", indexes: { city } } as const;
-const DECLARED = { key: "id", indexes: { city: { ...city, includeMissing: true } } } as const;
 
 const users = (length: number) =>
   Array.from({ length }, (_, id) => ({ id, city: "Bern", ...(id % 2 === 0 && { age: id }) }));
@@ -19,46 +22,47 @@ function onProgress(): never {
   throw new Error("stopped");
 }
 
-describe.runIf(canBuildRelease(RELEASE))("beside release 0.8.0", () => {
+describe.runIf(canInstallRelease(RELEASE))("beside the last release", () => {
   let openOld: typeof openCollection;
   beforeAll(async () => {
-    const file = join(buildRelease(RELEASE).folder, "packages/collections/dist/index.js");
+    const file = join(checkoutOf(RELEASE), "packages/collections/dist/index.js");
     ({ openCollection: openOld } = await import(pathToFileURL(file).href));
   }, 600_000);
 
-  test("its writer loses no entry, and it starts again with includeMissing", async () => {
-    await using db = await Bitcask.open(":memory:");
-    const old = await openOld(db, "c", OPTIONS);
-    await old.putMany(users(2000));
-    const build = { isOver: false };
-    const opening = openCollection(db, "c", OPTIONS).finally(() => (build.isOver = true));
-    let writes = 0;
-    for (; !build.isOver || writes < 100; writes++) {
-      const id = (writes * 617) % 2000;
-      await old.put({ id, city: "Bern", ...(writes % 3 === 0 && { age: id }), writes });
-      await old.insert({ id: -1 - writes, city: "Bern" });
-    }
-    const current = await opening;
-    expect(await current.by.city.count(IN_BERN)).toBe(2000 + writes);
-    expect((await current.verify()).problems).toEqual([]);
+  test.each(["last release", "new build"])(
+    "a writer of the %s loses no entry of the other's new index",
+    async (writer) => {
+      const [openWriter, openBuilder] =
+        writer === "last release" ? [openOld, openCollection] : [openCollection, openOld];
+      await using db = await Bitcask.open(":memory:");
+      const plain = await openWriter(db, "c", { key: "id" });
+      await plain.putMany(users(2000));
+      const build = { isOver: false };
+      const opening = openBuilder(db, "c", OPTIONS).finally(() => (build.isOver = true));
+      let writes = 0;
+      for (; !build.isOver || writes < 100; writes++) {
+        const id = (writes * 617) % 2000;
+        await plain.put({ id, city: "Bern", ...(writes % 3 === 0 && { age: id }), writes });
+        await plain.insert({ id: -1 - writes, city: "Bern" });
+      }
+      const current = await opening;
+      expect(await current.by.city.count(IN_BERN)).toBe(2000 + writes);
+      expect((await current.verify()).problems).toEqual([]);
 
-    const changed = { code: "COLLECTION_DEFINITION_CHANGED" };
-    await expect(old.by.city.deleteMany(IN_BERN)).rejects.toMatchObject(changed);
-    await expect(openOld(db, "c", OPTIONS)).rejects.toMatchObject(changed);
-    const again = await openOld(db, "c", DECLARED);
-    expect(await again.by.city.count(IN_BERN)).toBe(2000 + writes);
-    const query = { ...IN_BERN, lt: 100, limit: 1 };
-    expect(await again.by.city.list(query)).toEqual(await current.by.city.list(query));
-  });
+      const again = await openWriter(db, "c", OPTIONS);
+      expect(await again.by.city.count(IN_BERN)).toBe(2000 + writes);
+      const query = { ...IN_BERN, lt: 100, limit: 1 };
+      expect(await again.by.city.list(query)).toEqual(await current.by.city.list(query));
+    },
+  );
 
-  test("it neither answers from an index that lacks entries, nor declares it ready", async () => {
+  test("it does not answer from an index whose build is interrupted", async () => {
     await using db = await Bitcask.open(":memory:");
-    await (await openOld(db, "c", OPTIONS)).putMany(users(1200));
+    await (await openOld(db, "c", { key: "id" })).putMany(users(1200));
     await expect(openCollection(db, "c", { ...OPTIONS, onProgress })).rejects.toThrow("stopped");
-    const old = await openOld(db, "c", DECLARED);
-    await old.build();
+    const old = await openOld(db, "c", { ...OPTIONS, build: false });
     await expect(old.by.city.count(IN_BERN)).rejects.toThrow("not built yet");
-    await openCollection(db, "c", OPTIONS);
+    await old.build();
     expect(await old.by.city.count(IN_BERN)).toBe(1200);
   });
 
@@ -70,15 +74,5 @@ describe.runIf(canBuildRelease(RELEASE))("beside release 0.8.0", () => {
       openCollection(db, "c", OPTIONS),
     ]);
     expect(await current.by.city.count(IN_BERN)).toBe(2000);
-  });
-
-  test("includeMissing: false leaves the index to both releases", async () => {
-    await using db = await Bitcask.open(":memory:");
-    const old = await openOld(db, "c", OPTIONS);
-    await old.putMany(users(4));
-    const indexes = { city: { ...city, includeMissing: false }, all: city };
-    const { by } = await openCollection(db, "c", { key: "id", indexes });
-    const counts = [old.by.city, by.city, by.all].map((index) => index.count(IN_BERN));
-    expect(await Promise.all(counts)).toEqual([2, 2, 4]);
   });
 });

@@ -10,11 +10,15 @@ import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { TitanClient } from "@titan/client";
 import { TestCluster } from "@titan/node/testing";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { buildRelease, canBuildRelease } from "../../../../test/released/build-release.mjs";
+import {
+  canInstallRelease,
+  checkoutOf,
+  lastRelease,
+} from "../../../../apps/node/test/releases/install-release.mjs";
 import { BACKENDS, type Db } from "../backends.js";
 import { playQueries } from "./query-model.js";
 
-const RELEASE = "9f12b701c";
+const RELEASE = lastRelease();
 const seed = Number(process.env["TITAN_SEED"] ?? 1);
 const steps = Number(process.env["TITAN_RUNS"] ?? 60);
 const timeoutMs = 120_000;
@@ -72,11 +76,11 @@ async function freeAddress(): Promise<string> {
   return `127.0.0.1:${port}`;
 }
 
-test.runIf(canBuildRelease(RELEASE))(
-  "a node of 0.8.0, which ignores selections, gives the same results",
+test.runIf(canInstallRelease(RELEASE))(
+  "a node of the last release gives the same results",
   { timeout: 900_000 },
   async () => {
-    const program = join(buildRelease(RELEASE).folder, "apps/node/bin/titan-node.js");
+    const program = join(checkoutOf(RELEASE), "apps/node/bin/titan-node.js");
     const directory = await mkdtemp(join(tmpdir(), "titan-queries-"));
     const [grpc, raft] = [await freeAddress(), await freeAddress()];
     const flags = [

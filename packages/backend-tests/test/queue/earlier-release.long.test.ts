@@ -1,9 +1,13 @@
-/** Workers and writers of release 0.8.0 on a queue with keys and schedules. */
+/** Workers and writers of the last release on a queue with keys and schedules. */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { openQueue } from "@titan/collections/queue";
 import { beforeAll, describe, expect, test } from "vitest";
-import { buildRelease, canBuildRelease } from "../../../../test/released/build-release.mjs";
+import {
+  canInstallRelease,
+  checkoutOf,
+  lastRelease,
+} from "../../../../apps/node/test/releases/install-release.mjs";
 import {
   all,
   drain,
@@ -14,13 +18,13 @@ import {
   startWorker,
 } from "../../../collections/test/queue/support.js";
 
-const RELEASE = "9f12b701c";
+const RELEASE = lastRelease();
 const MINUTE_MS = 60_000;
 
-describe.runIf(canBuildRelease(RELEASE))("beside release 0.8.0", () => {
+describe.runIf(canInstallRelease(RELEASE))("beside the last release", () => {
   let openOld: typeof openQueue;
   beforeAll(async () => {
-    const file = join(buildRelease(RELEASE).folder, "packages/collections/dist/queue/index.js");
+    const file = join(checkoutOf(RELEASE), "packages/collections/dist/queue/index.js");
     ({ openQueue: openOld } = await import(pathToFileURL(file).href));
   }, 600_000);
 
@@ -60,7 +64,7 @@ describe.runIf(canBuildRelease(RELEASE))("beside release 0.8.0", () => {
     }
   });
 
-  test("a job that 0.8.0 has stored keeps its key through a retry", async () => {
+  test("a job that an old writer has stored keeps its key through a retry", async () => {
     const { old, queue, advance } = await setUp();
     const id = await old.add("job", { key: "k" });
     startWorker(queue, () => Promise.reject(new Error("failed")));
@@ -81,7 +85,9 @@ describe.runIf(canBuildRelease(RELEASE))("beside release 0.8.0", () => {
     ] as const) {
       const id = await first.add("job", { key: "k" });
       await drain(first, () => Promise.reject(new Error("failed")));
-      expect(await all(second.deadLetters())).toMatchObject([{ id, error: "Error: failed" }]);
+      expect(await all(second.deadLetters())).toMatchObject([
+        { id, key: "k", error: "Error: failed" },
+      ]);
       expect([(await second.stats()).dead, await second.retry(id)]).toEqual([1, true]);
       const worker = startWorker(first);
       await advance(0);
@@ -119,8 +125,6 @@ describe.runIf(canBuildRelease(RELEASE))("beside release 0.8.0", () => {
     await oldWorker.stop();
     expect([oldWorker.jobs(), oldWorker.errors]).toEqual([["first", "second"], []]);
     expect(await queue.get("k")).toBeUndefined();
-    startWorker(queue);
-    await advance(0);
     expect(await all(db.keys())).toEqual(["q~queue{q}#format"]);
   });
 
@@ -140,21 +144,6 @@ describe.runIf(canBuildRelease(RELEASE))("beside release 0.8.0", () => {
     }
     await advance(3 * MINUTE_MS, 5_000);
     expect([succeeded, workers.every(({ runs }) => runs.length > 0)]).toEqual([ids, true]);
-    expect(await all(db.keys())).toEqual(["q~queue{q}#format"]);
-  });
-
-  test("a stored schedule keeps running, although schedule() now refuses its timing", async () => {
-    const { db, old, queue, advance } = await setUp();
-    const timing = { cron: "0 * * * ? *", timeZone: "BST" };
-    await old.schedule("s", "job", timing);
-    await expect(queue.schedule("s", "job", timing)).rejects.toThrow(RangeError);
-    const worker = startWorker(queue);
-    await advance(2 * MINUTE_MS, MINUTE_MS);
-    expect([worker.jobs(), worker.errors, await queue.cancel("s")]).toEqual([
-      ["job", "job"],
-      [],
-      true,
-    ]);
     expect(await all(db.keys())).toEqual(["q~queue{q}#format"]);
   });
 
