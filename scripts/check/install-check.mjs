@@ -295,6 +295,16 @@ async function mixWithLastRelease(folder, tarballs) {
     files.push(tarballOf(one, "@titan/collections"));
     writeFileSync(join(project, "package.json"), manifestFor(files));
     npmInstall(project);
+    // Both builds can have the same version, so only the files show which one npm has installed.
+    for (const [name, { root }] of Object.entries({
+      bitcask: other,
+      client: other,
+      collections: one,
+    })) {
+      const entryIn = (packages) => readFileSync(join(packages, name, "dist/index.js"));
+      const installed = entryIn(join(project, "node_modules/@titan"));
+      ok(installed.equals(entryIn(join(root, "packages"))), `${name} is not the build in ${root}`);
+    }
     const libraries = ["client", "collections", "collections-on-cluster"];
     await use(project, { libraries, serverOf: one.root, hasTypes: false });
   }
