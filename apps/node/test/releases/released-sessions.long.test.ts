@@ -25,9 +25,9 @@ async function expectRecords(dataDir: string, recorded: Sessions): Promise<void>
   for (const name of NAMES) {
     const id = idOf(recorded[name]);
     for (const key of [namedSessionKey(id), largeAnswerKey(id, 2)])
-      expect(await store.has(key), name).toBe(name === "stored");
+      expect(store.has(key), name).toBe(name === "stored");
   }
-  expect(await store.has(FORGOTTEN_STAMP_KEY)).toBe(true);
+  expect(store.has(FORGOTTEN_STAMP_KEY)).toBe(true);
 }
 
 test.each(releasesWith("sessions"))(
