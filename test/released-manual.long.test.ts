@@ -1,5 +1,5 @@
 /** The documented programs of the last release work with this build. They are read from its commit. */
-import { cpSync, readFileSync } from "node:fs";
+import { cpSync, globSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -15,13 +15,12 @@ import {
   run,
   testExamples,
 } from "./support/manual-examples.js";
-import { anchorsIn } from "./support/markdown-anchors.js";
 import type { Snippet } from "./support/readme-snippets.js";
 import { ROOT, Workshop } from "./support/readme-workshop.js";
 import { followTutorial, TUTORIAL } from "./support/tutorial.js";
 
-/** The examples that need no further dependencies. */
-const EXAMPLE = /^examples\/(package\.json|(cafe\/)?[\w-]+\.ts)$/;
+/** The examples, without the frameworks and the adapters. */
+const EXAMPLE = /^examples\/(package\.json|((cafe|conduit)\/)?[\w-]+\.ts)$/;
 
 /** Applies the upgrade steps of a snippet's exceptions. */
 function upgraded(snippet: Snippet): Snippet {
@@ -35,25 +34,37 @@ function upgraded(snippet: Snippet): Snippet {
   return { ...snippet, code, output };
 }
 
+function isInReleaseNotes(quotation: string): boolean {
+  return globSync([".changeset/*.md", "{apps,packages}/*/CHANGELOG.md"], { cwd: ROOT }).some(
+    (file) => readFileSync(join(ROOT, file), "utf8").replaceAll(/\s+/g, " ").includes(quotation),
+  );
+}
+
 function textOf(snippets: readonly Snippet[]): unknown[] {
   return snippets.map(({ code, output }) => [code, output]);
 }
 
 function testRelease({ folder, files }: { folder: string; files: string[] }): void {
   const tutorial = readSnippets(folder, TUTORIAL);
-  const snippets = [
-    ...readManual(folder),
-    ...readSnippets(folder, "docs/recipes.md"),
-    ...readSnippets(ROOT, "test/released/examples.md"),
-  ];
+  const manual = [...readManual(folder), ...readSnippets(folder, "docs/recipes.md")];
+  const callers = readSnippets(ROOT, "test/released/examples.md");
 
-  describe("the examples", () => {
+  /** Starts a workshop for these snippets, with the release's examples if they call them. */
+  async function start(workshop: Workshop, snippets: readonly Snippet[]): Promise<void> {
+    await workshop.start();
+    if (!snippets.some((one) => callers.includes(one))) return;
+    for (const file of files.filter((one) => EXAMPLE.test(one)))
+      cpSync(join(folder, file), join(workshop.directory, file));
+    for (const name of ["node_modules/hono", "node_modules/@hono"])
+      symlinkSync(join(ROOT, "examples", name), join(workshop.directory, name));
+  }
+
+  describe.each([
+    ["the manual", manual],
+    ["the examples", callers],
+  ])("%s", (_, snippets) => {
     const workshop = new Workshop();
-    beforeAll(async () => {
-      await workshop.start();
-      for (const file of files.filter((one) => EXAMPLE.test(one)))
-        cpSync(join(folder, file), join(workshop.directory, file));
-    });
+    beforeAll(() => start(workshop, snippets));
     afterAll(() => workshop.stop());
     testExamples(workshop, snippets.map(upgraded));
   });
@@ -71,13 +82,12 @@ function testRelease({ folder, files }: { folder: string; files: string[] }): vo
   });
 
   test.each(EXCEPTIONS)("$place fails without the step $step", async ({ place, step, error }) => {
-    const steps = anchorsIn(readFileSync(join(ROOT, "docs/operate/upgrade.md"), "utf8"));
-    expect([...steps]).toContain(step);
-    const snippet = snippets.find((one) => placeOf(one) === place);
+    expect(isInReleaseNotes(step), "a changeset or changelog has the step").toBe(true);
+    const snippet = [...manual, ...callers].find((one) => placeOf(one) === place);
     if (snippet === undefined) throw new Error(`the release has no example at ${place}`);
     const workshop = new Workshop();
     onTestFinished(() => workshop.stop());
-    await workshop.start();
+    await start(workshop, [snippet]);
     expect(() => {
       compile(workshop, [snippet]);
       run(workshop, snippet);

@@ -3,7 +3,7 @@
 export interface Exception {
   /** The page, and the line of the example's opening fence, in the release's commit. */
   readonly place: string;
-  /** The anchor of the upgrade step's heading in docs/operate/upgrade.md. */
+  /** The upgrade step, quoted from its changeset, which the next release moves to a changelog. */
   readonly step: string;
   /** How the unchanged example fails. */
   readonly error: RegExp;
@@ -11,11 +11,4 @@ export interface Exception {
   readonly edits: readonly (readonly [before: string, after: string])[];
 }
 
-export const EXCEPTIONS: readonly Exception[] = [
-  {
-    place: "docs/guide/testing.md:16",
-    step: "writes-are-retried-by-default",
-    error: /to be .*CLIENT_UNAVAILABLE/,
-    edits: [["server.client()", "server.client({ exactlyOnce: false })"]],
-  },
-];
+export const EXCEPTIONS: readonly Exception[] = [];

@@ -13,6 +13,7 @@ const COMPILER_OPTIONS = {
   module: "NodeNext",
   target: "ES2022",
   lib: ["ES2023", "ESNext.Disposable"],
+  rewriteRelativeImportExtensions: true,
   strict: true,
   types: ["node"],
 };

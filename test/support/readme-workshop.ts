@@ -22,6 +22,7 @@ export const ROOT = join(import.meta.dirname, "..", "..");
 const DOCUMENTED_ENDPOINT = /\b(127\.0\.0\.1|localhost):7420\b/g;
 /** The start of a client's options, if they fit on one line and leave the address to its default. */
 const WITHOUT_ADDRESS = /new TitanClient(<.*>)?\(\{(?!.*\b(endpoints|url)\b)(?=.*\}\))/g;
+const WITHOUT_OPTIONS = /(new TitanClient(?:<.*>)?)\(\)/g;
 const DOCUMENTED_API = /\b(127\.0\.0\.1|localhost):7460\b/g;
 /** The addresses that the READMEs' own programs listen on. Each is replaced by a free one. */
 const DOCUMENTED_PEERS = ["127.0.0.1:7101", "127.0.0.1:7102", "127.0.0.1:7103"];
@@ -98,6 +99,7 @@ export class Workshop {
       (text, address, at) => text.replaceAll(address, this.#peers[at] ?? address),
       code,
     )
+      .replaceAll(WITHOUT_OPTIONS, "$1({})")
       .replaceAll(WITHOUT_ADDRESS, `$& endpoints: ["${this.#endpoint}"],`)
       .replaceAll(DOCUMENTED_ENDPOINT, this.#endpoint)
       .replaceAll(DOCUMENTED_API, this.#api)
