@@ -18,3 +18,10 @@ test("each test suite prints one line of totals, and the summary adds them up", 
     "Tests: 15 passed, 2 skipped, 1 failed. Tasks: 7 of 8 succeeded. Time: 61 s.",
   );
 });
+
+test("the reason for a skip is shown with its suite", () => {
+  const line = "@titan/cli:test: SKIPPED: completion in zsh, which is not installed";
+  expect(new TestTotals().add(line)).toBe(
+    "  cli         SKIPPED: completion in zsh, which is not installed",
+  );
+});

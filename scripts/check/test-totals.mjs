@@ -1,8 +1,11 @@
-/** Reduces turbo's output to one line for each test suite, and their totals. */
+/** Reduces turbo's output to one line for each test suite, the reasons for skips, and the totals. */
 import { stripVTControlCharacters } from "node:util";
 
 const SUITE = /^(?:@titan\/([\w-]+):test|\/\/:test:(docs)):\s+Tests\s+(.+) \(\d+\)$/;
+const SKIPPED = /^(?:@titan\/([\w-]+):test|\/\/:test:(docs)): (SKIPPED: .+)$/;
 const TASKS = /^\s*Tasks:\s+(\d+) successful, (\d+) total/;
+
+const row = (match, text) => `  ${(match[1] ?? match[2]).padEnd(11)} ${text}`;
 
 export class TestTotals {
   /** @type {Map<string, number>} by outcome, such as "passed" */
@@ -17,6 +20,8 @@ export class TestTotals {
     const plain = stripVTControlCharacters(line);
     const tasks = TASKS.exec(plain);
     if (tasks !== null) this.#tasks = `${tasks[1]} of ${tasks[2]}`;
+    const skipped = SKIPPED.exec(plain);
+    if (skipped !== null) return row(skipped, skipped[3]);
     const suite = SUITE.exec(plain);
     if (suite === null) return undefined;
     const counts = suite[3].split(" | ");
@@ -24,7 +29,7 @@ export class TestTotals {
       const outcome = count.replace(/^\d+ /, "");
       this.#tests.set(outcome, (this.#tests.get(outcome) ?? 0) + Number.parseInt(count, 10));
     }
-    return `  ${(suite[1] ?? suite[2]).padEnd(11)} ${counts.join(", ")}`;
+    return row(suite, counts.join(", "));
   }
 
   /** @param {number} seconds */

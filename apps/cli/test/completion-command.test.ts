@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer";
 import { spawnSync } from "node:child_process";
-import { describe, expect, test } from "vitest";
+import { describe, expect, type TestContext, test } from "vitest";
 import { titan } from "./rig.js";
 
 async function script(shell: string): Promise<string> {
@@ -120,25 +120,32 @@ describe("bash", () => {
   });
 });
 
-function isThere(shell: string): boolean {
-  return spawnSync(shell, ["--version"]).status === 0;
+/** Without the shell, the test is skipped and says so. CI installs them all. */
+function needShell(shell: string, skip: TestContext["skip"]): void {
+  if (spawnSync(shell, ["--version"]).status === 0) return;
+  process.stdout.write(`\nSKIPPED: completion in ${shell}, which is not installed\n`);
+  skip();
 }
 
-test.skipIf(!isThere("zsh"))(
-  "zsh accepts the completion script (skipped without zsh)",
-  async () => {
-    expect(run("zsh", ["-f", "-n"], await script("zsh"))).toBe("");
-  },
-);
+test("zsh accepts the completion script", async ({ skip }) => {
+  needShell("zsh", skip);
+  expect(run("zsh", ["-f", "-n"], await script("zsh"))).toBe("");
+});
 
-test.skipIf(!isThere("fish"))(
-  "fish offers commands and options (skipped without fish)",
-  async () => {
-    const offers =
-      'complete -C "titan pu"; complete -C "titan balancer "; complete -C "titan import --d"';
-    const printed = run("fish", ["--no-config"], `${await script("fish")}\n${offers}`);
-    expect(printed).toBe(
-      "put\tstore a value\npause\nresume\n--dry-run\tcheck the file without storing anything\n",
-    );
-  },
-);
+test("fish offers commands and options", async ({ skip }) => {
+  needShell("fish", skip);
+  const offers =
+    'complete -C "titan pu"; complete -C "titan balancer "; complete -C "titan import --d"';
+  // Node connects a child's input to a socket, from which fish cannot read a script.
+  const args = ["--no-config", "-c", `cat | source; ${offers}`];
+  const printed = run("fish", args, await script("fish"));
+  expect(printed.split("\n")).toEqual([
+    "put\tstore a value",
+    "pause",
+    "resume",
+    "--default-ttl\tif the keyspace has one: whether entries without an expiry take it",
+    "--delimiter\tCSV: the delimiter (default: detected)",
+    "--dry-run\tcheck the file without storing anything",
+    "",
+  ]);
+});

@@ -10,9 +10,9 @@ import { Bitcask, verify } from "../../src/index.js";
 import { FAR_FUTURE_MS, GOLDEN_STORES, makeGolden, TEXT } from "./make-golden.js";
 
 const target = process.env["TITAN_MAKE_GOLDEN"];
-test.runIf(target !== undefined)("writes a golden store", async () => {
-  await makeGolden(process.env["TITAN_GOLDEN"] ?? "v1", target as string);
-});
+if (target !== undefined) {
+  test("writes a golden store", () => makeGolden(process.env["TITAN_GOLDEN"] ?? "v1", target));
+}
 
 describe.skipIf(target !== undefined).each(Object.entries(GOLDEN_STORES))(
   "the golden store %s",

@@ -23,12 +23,14 @@ const folder = given === undefined || given === "" ? BESIDE : resolve(REPOSITORY
 const isThere = existsSync(folder);
 const scripts = isThere ? findScripts(folder) : [];
 
-test.skipIf(!isThere)(
-  isThere
-    ? "the folder of test data holds scripts"
-    : `skipped: etcd/raft's test data is not in ${relative(REPOSITORY, folder)}`,
-  () => expect(scripts.length, folder).toBeGreaterThan(0),
-);
+test("the folder of test data holds scripts", ({ skip }) => {
+  if (!isThere) {
+    const where = relative(REPOSITORY, folder);
+    process.stdout.write(`\nSKIPPED: etcd/raft's scripts, which are not in ${where}\n`);
+    skip();
+  }
+  expect(scripts.length, folder).toBeGreaterThan(0);
+});
 
 if (scripts.length > 0) {
   describe("etcd/raft", () => {

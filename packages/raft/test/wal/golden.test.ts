@@ -41,12 +41,14 @@ async function writeLog(): Promise<{ fileSystem: MemoryFileSystem; text: string 
   return { fileSystem: world.fileSystem, text };
 }
 
-test.runIf(process.env["TITAN_WRITE_GOLDEN"] === "1")("write the golden files", async () => {
-  const { fileSystem, text } = await writeLog();
-  writeFileSync(golden("wal"), fileSystem.contents(`${DIRECTORY}/${NAMES.wal}`));
-  writeFileSync(golden("id"), fileSystem.contents(`${DIRECTORY}/${NAMES.id}`));
-  writeFileSync(golden("txt"), `${text}\n`);
-});
+if (process.env["TITAN_WRITE_GOLDEN"] === "1") {
+  test("write the golden files", async () => {
+    const { fileSystem, text } = await writeLog();
+    writeFileSync(golden("wal"), fileSystem.contents(`${DIRECTORY}/${NAMES.wal}`));
+    writeFileSync(golden("id"), fileSystem.contents(`${DIRECTORY}/${NAMES.id}`));
+    writeFileSync(golden("txt"), `${text}\n`);
+  });
+}
 
 test("a golden log in format version 1 is read correctly", async () => {
   const fileSystem = new MemoryFileSystem();

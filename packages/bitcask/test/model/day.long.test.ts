@@ -23,16 +23,15 @@ const SPARE_BYTES = { memory: 64 * 1024, disk: 128 * 1024 };
 const IMAGE_BYTES = 400 * 1024;
 /** Actions between two moments at which the last snapshot is let go, so that the bound can be checked. */
 const ACTIONS_HELD = 12;
-const IS_THOROUGH = process.env["TITAN_THOROUGH"] === "1";
 
-test.runIf(IS_THOROUGH).each<[FormName, IndexMode]>([
+test.each<[FormName, IndexMode]>([
   ["plain", "memory"],
   ["compressed and encrypted", "memory"],
   ["plain", "disk"],
 ])(
   "24 hours of mixed load with snapshots, %s, %s index: nothing is lost, and the disk does not fill up",
   async (form, mode) => {
-    const seed = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
+    const seed = seedFrom(process.env, 1);
     const subject = new Subject(form, mode);
     await subject.start();
     let most = 0;
@@ -63,5 +62,4 @@ test.runIf(IS_THOROUGH).each<[FormName, IndexMode]>([
       process.stdout.write(`a day, ${form}, ${mode} index, TITAN_SEED=${seed}: ${figures}\n`);
     }
   },
-  120_000,
 );
