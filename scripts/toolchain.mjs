@@ -80,13 +80,14 @@ export function execute(command, args, options) {
 /**
  * Runs Node.js in the root with this terminal. Resolves with its exit code.
  * @param {(line: string) => void} [onLine] takes the standard output instead of the terminal
+ * @param {Record<string, string>} [env] further environment variables
  */
-export function runNode(args, onLine) {
+export function runNode(args, onLine, env = {}) {
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, args, {
       cwd: ROOT,
       stdio: ["inherit", onLine === undefined ? "inherit" : "pipe", "inherit"],
-      env: { ...process.env, ...QUIET },
+      env: { ...process.env, ...QUIET, ...env },
     });
     if (onLine !== undefined) readToEnd(child, onLine);
     // Kill the child when this process exits, or a build would keep running.
@@ -137,11 +138,11 @@ export function turbo(...args) {
 /**
  * Runs tasks that check something. If one fails, the output ends with what it printed.
  * @param {string[]} args for `turbo run`
- * @param {{ print?: (line: string) => void }} [options] `print`
+ * @param {{ print?: (line: string) => void, env?: Record<string, string> }} [options] `print`
  *   takes every line instead of the terminal, also those of cached tasks
  * @returns {Promise<{ code: number, causes: string[] }>} `causes` has a few lines that say what failed
  */
-export async function turboChecks(args, { print } = {}) {
+export async function turboChecks(args, { print, env } = {}) {
   const failed = new FailedOutput(print === undefined ? undefined : HIDDEN_LINES);
   const output = [`--output-logs=${print ? "full" : "new-only"}`, "--log-order=grouped"];
   if (process.stdout.isTTY) output.push("--color");
@@ -150,7 +151,7 @@ export async function turboChecks(args, { print } = {}) {
     failed.add(line);
   };
   pnpmScript();
-  const code = await runNode([TURBO, "run", ...output, ...args], onLine);
+  const code = await runNode([TURBO, "run", ...output, ...args], onLine, env);
   for (const line of failed.lines()) console.log(line);
   return { code, causes: failed.causes() };
 }

@@ -1,5 +1,3 @@
 import { preset } from "../../scripts/check/vitest-preset.js";
 
-export default preset({
-  setupFiles: ["test/support/property-seed.ts"],
-});
+export default preset();

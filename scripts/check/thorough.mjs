@@ -6,6 +6,7 @@
  *
  * `--deployment` adds the tests that need root and the programs of `.ci/install`.
  */
+import { randomInt } from "node:crypto";
 import { availableParallelism } from "node:os";
 import { canBuildRelease } from "../../test/released/build-release.mjs";
 import { readReleases } from "../project.mjs";
@@ -79,6 +80,12 @@ if (part !== undefined && !Object.hasOwn(PARTS, part)) {
 }
 const parts = part === undefined ? Object.values(PARTS) : [PARTS[part]];
 
+/** Tests have fixed seeds, except in the jobs of the system part, which share this one. */
+const FRESH = { TITAN_SEED: process.env.TITAN_SEED || String(randomInt(2 ** 30)) };
+const envOf = (job) => (Object.values(PARTS.system).flat().includes(job) ? FRESH : {});
+if (parts.includes(PARTS.system))
+  console.log(`The system part has TITAN_SEED=${FRESH.TITAN_SEED}.`);
+
 const results = [];
 const failed = () => results.some(({ code }) => code !== 0);
 
@@ -90,7 +97,7 @@ async function runPhase(jobs) {
       if (failed() && !options.includes("--continue")) return;
       const start = performance.now();
       const args = [...job, "--only", "--concurrency=1", ...options, ...(job.passed ?? [])];
-      const result = await turboChecks(args);
+      const result = await turboChecks(args, { env: envOf(job) });
       results.push({ job, ...result, seconds: Math.round((performance.now() - start) / 1000) });
     }
   };
@@ -109,9 +116,9 @@ await runPhase(parts.flatMap(({ realTime }) => realTime));
 
 // Failures come last, because a CI log may show only its end.
 for (const { job, code, causes, seconds } of results.toSorted((a, b) => a.code - b.code)) {
-  console.log(
-    `${code === 0 ? "passed" : "FAILED"} in ${seconds} s: ${[...job, ...(job.passed ?? [])].join(" ")}`,
-  );
+  const variables = Object.entries(envOf(job)).map((pair) => pair.join("="));
+  const command = [...variables, ...job, ...(job.passed ?? [])].join(" ");
+  console.log(`${code === 0 ? "passed" : "FAILED"} in ${seconds} s: ${command}`);
   for (const cause of causes) console.log(`  ${cause}`);
 }
 process.exitCode = failed() ? 1 : 0;

@@ -64,6 +64,7 @@ export function preset({ isolated = [], ...overrides }: PresetOptions = {}) {
       // Node loads built packages itself. Vite would transform them, which is slow to load and run.
       server: { deps: { external: [/\/(packages|apps)\/[^/]+\/dist\//] } },
       env: ENV,
+      setupFiles: [join(import.meta.dirname, "property-seed.ts")],
       execArgv: WORKER_FLAGS,
       // Machines that run tests are busy, and no test measures time.
       testTimeout: mode === "long" ? 1_800_000 : 300_000,

@@ -7,8 +7,7 @@ import { indentJson } from "../src/model/json.js";
 import { mergePage } from "../src/model/listing.js";
 import { COUNT, DURATION, exactQuantity, parseQuantity, SIZE } from "../src/model/quantities.js";
 
-const seed = process.env["TITAN_SEED"];
-fc.configureGlobal({ numRuns: 300, ...(seed && { seed: Number(seed) }) });
+fc.configureGlobal({ ...fc.readConfigureGlobal(), numRuns: 300 });
 
 const anyBytes = fc.string({
   unit: fc.oneof(

@@ -7,7 +7,7 @@ import { spawnSync } from "node:child_process";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 
-const [rounds = "50", seed = String(Date.now() % 2 ** 31)] = process.argv.slice(2);
+const [rounds = "50", seed = process.env.TITAN_SEED ?? "1"] = process.argv.slice(2);
 const vitest = dirname(createRequire(import.meta.url).resolve("vitest/package.json"));
 const { status } = spawnSync(
   process.execPath,

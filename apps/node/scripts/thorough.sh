@@ -3,6 +3,12 @@
 set -eu
 
 TITAN_RUNS=10 vitest run test/testing/damaged-files.long.test.ts
+# `.ci/run` runs these with fixed seeds, and `.ci/run system` sets a fresh one.
+vitest run key-table apply-map-command count-step sorted-changes balancer/plan burst-then-scan \
+  client-behaviours grpc-web/protocol hostile-input arbitrary-input kill-loop identical-replicas \
+  peer-bodies routing/scan.test shard/codec machine-model shard/take
+node scripts/suite.mjs chaos --minutes 0.3
+node scripts/suite.mjs transaction-chaos --minutes 0.25
 node scripts/suite.mjs chaos --minutes 0.3 --stale-reads
 node scripts/suite.mjs demos
 node scripts/suite.mjs quorum-chaos --minutes 0.1

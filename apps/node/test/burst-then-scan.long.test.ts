@@ -9,7 +9,7 @@ import { SMALL_LIMITS } from "./support/kv-limits.js";
 import { RoutedShard } from "./support/routed-shard.js";
 import { withTitan } from "./support/titan-client.js";
 
-const seed = seedFrom(process.env, Date.now() % 2 ** 31);
+const seed = seedFrom(process.env, 1);
 const rounds = Number(process.env["TITAN_RUNS"] ?? 12);
 const NOTHING = new Uint8Array(0);
 

@@ -67,8 +67,6 @@ test("random calls give the same results on a node and on the test server", asyn
     const onServer = await makeCalls(ofServer, prefix, some);
     expect(onServer).toEqual(onNode);
   };
-  const given = process.env["TITAN_SEED"];
   const numRuns = Number(process.env["TITAN_RUNS"] ?? 40);
-  const seed = given === undefined ? {} : { seed: Number(given) };
-  await fc.assert(fc.property(calls(), asBoth), { numRuns, ...seed });
+  await fc.assert(fc.property(calls(), asBoth), { numRuns });
 });

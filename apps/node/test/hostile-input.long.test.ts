@@ -12,7 +12,7 @@ import { expect, test } from "vitest";
 import { collect, failureOf } from "./support/rich-error.js";
 import { bytes, type TestClient, withNode } from "./support/test-node.js";
 
-const seed = Number(process.env["TITAN_SEED"] ?? Date.now() % 2 ** 31);
+const seed = Number(process.env["TITAN_SEED"] ?? 1);
 
 /** Calls a unary method with bytes as they are. */
 function callRaw(

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { KillLoop } from "./support/kill-loop.js";
 import { withDirectory } from "./support/test-node.js";
 
-const seed = Number(process.env["TITAN_SEED"] ?? Date.now() % 2 ** 31);
+const seed = Number(process.env["TITAN_SEED"] ?? 1);
 const rounds = Number(process.env["TITAN_RUNS"] ?? 3);
 
 test(

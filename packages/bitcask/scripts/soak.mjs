@@ -24,7 +24,7 @@ import { KEYS, keyOf, optionsOf, Rolls } from "./soak-load.mjs";
 const { values: given } = parseArgs({
   options: {
     seconds: { type: "string", default: "1800" },
-    seed: { type: "string", default: String(Date.now() % 2 ** 31) },
+    seed: { type: "string", default: process.env.TITAN_SEED ?? "1" },
     keep: { type: "boolean", default: false },
   },
 });

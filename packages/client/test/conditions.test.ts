@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { type StandardSchema, stringValues, type TitanClient } from "../src/index.js";
 import { createTestServer } from "../src/testing/index.js";
 
-const seed = Number(process.env["TITAN_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+const seed = Number(process.env["TITAN_SEED"] ?? 1);
 const key = "k";
 const coerced: StandardSchema<unknown, number> = {
   "~standard": { version: 1, vendor: "test", validate: (value) => ({ value: Number(value) }) },

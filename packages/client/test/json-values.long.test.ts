@@ -4,7 +4,7 @@ import { jsonValues } from "@titan/kv-common";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 
-const seed = Number(process.env["TITAN_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+const seed = Number(process.env["TITAN_SEED"] ?? 1);
 const json = jsonValues<unknown>();
 const roundTrip = (value: unknown): unknown => json.decode(json.encode(value));
 

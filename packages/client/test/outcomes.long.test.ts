@@ -10,7 +10,7 @@ import { seeded } from "./fakes/fake-transport.js";
 import { clientOf, failureOf, startNode } from "./fakes/harness.js";
 import { titanError } from "./fakes/titan-error.js";
 
-const SEED = Number(process.env["TITAN_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+const SEED = Number(process.env["TITAN_SEED"] ?? 1);
 const ROUNDS = process.env["TITAN_THOROUGH"] === "1" ? 100 : 3;
 const CALLS = 80;
 /** Of calls whose answer never comes. */

@@ -8,7 +8,7 @@ import { isClientError, TitanClient } from "../src/index.js";
 import { FakeTransport, failure, type Reply, seeded } from "./fakes/fake-transport.js";
 import { NodeLikeClock } from "./fakes/timers.js";
 
-const SEED = Number(process.env["TITAN_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+const SEED = Number(process.env["TITAN_SEED"] ?? 1);
 const RUNS = Number(process.env["TITAN_RUNS"] ?? 300);
 const ENDPOINTS = ["a", "b", "c"];
 const TIMEOUT_MS = 5_000;

@@ -140,11 +140,8 @@ test("a read-only transaction's result reflects one consistent state of the keys
     const result = await client.transaction((tx) => run(tx, tx.attempt < 4 ? change : undefined));
     expect(states).toContain(result);
   });
-  const { TITAN_RUNS = 40, TITAN_SEED } = process.env;
-  await fc.assert(property, {
-    numRuns: Number(TITAN_RUNS),
-    ...(TITAN_SEED && { seed: Number(TITAN_SEED) }),
-  });
+  const { TITAN_RUNS = 40 } = process.env;
+  await fc.assert(property, { numRuns: Number(TITAN_RUNS) });
 });
 
 test("a transaction over the server's size limit fails with TRANSACTION_TOO_LARGE", async () => {

@@ -85,8 +85,7 @@ test("a watch that loads its initial entries in chunks repeats and misses no cha
     for (const event of await untilProgress(resumed)) apply(event);
     expect([copy, owed]).toEqual([await revisionsOf(client), new Set()]);
   });
-  const seed = Number(process.env["TITAN_SEED"] ?? Date.now());
-  await fc.assert(property, { seed, numRuns: Number(process.env["TITAN_RUNS"] ?? 3) });
+  await fc.assert(property, { numRuns: Number(process.env["TITAN_RUNS"] ?? 3) });
 });
 
 test("a watch that stopped during its initial entries resumes with the remaining ones", async () => {

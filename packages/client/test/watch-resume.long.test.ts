@@ -107,8 +107,7 @@ test.each([
       }
       assert.deepEqual(model.unread(initial), []);
     });
-    const seed = Number(process.env["TITAN_SEED"] ?? Date.now());
-    await fc.assert(property, { seed, numRuns: Number(process.env["TITAN_RUNS"] ?? runs) });
+    await fc.assert(property, { numRuns: Number(process.env["TITAN_RUNS"] ?? runs) });
   },
   120_000,
 );

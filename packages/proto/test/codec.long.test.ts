@@ -26,7 +26,7 @@ import * as referenceWatch from "./gen/titan/v1/watch.js";
 type Fields = Record<string, unknown>;
 type Codec = Pick<MessageType<Fields, Fields>, "encode" | "decode" | "fromPartial">;
 
-const seed = Number(process.env["TITAN_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+const seed = Number(process.env["TITAN_SEED"] ?? 1);
 const numRuns = Number(process.env["TITAN_RUNS"] ?? 50);
 process.stdout.write(`codec.test: TITAN_SEED=${seed}\n`);
 const check = (property: fc.Property<unknown>) => fc.assert(property, { seed, numRuns });

@@ -16,7 +16,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { freeAddresses } from "@titan/testkit";
 
 const PACKAGE = join(import.meta.dirname, "..");
-const [seconds = "15", seed = String(Date.now() % 1_000_000)] = process.argv.slice(2);
+const [seconds = "15", seed = process.env.TITAN_SEED ?? "1"] = process.argv.slice(2);
 const CLIENTS = 16;
 const ANSWER_TIMEOUT_MS = 2_000;
 const RETRY_MS = 20;

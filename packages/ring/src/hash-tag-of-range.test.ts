@@ -43,7 +43,6 @@ test("every key of a range begins with the range's hash tag and has its token", 
       expect([one.slice(0, tag.length), tokenOf(one)]).toEqual([tag, tokenOf(tag)]);
     }
   });
-  const seed = Number(process.env["TITAN_SEED"] ?? Date.now());
-  await fc.assert(property, { numRuns: 1_000, seed });
+  await fc.assert(property, { numRuns: 1_000 });
   expect(checked).toBeGreaterThan(0);
 });

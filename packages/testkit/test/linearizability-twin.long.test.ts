@@ -4,7 +4,7 @@ import { type Action, type Answer, checkHistory, type Operation } from "../src/i
 import { isLinearizableByBruteForce } from "./brute-force.js";
 
 const runs = Number(process.env["TITAN_RUNS"] ?? 2_000);
-const seed = Number(process.env["TITAN_SEED"] ?? Date.now() % 2 ** 31);
+const seed = Number(process.env["TITAN_SEED"] ?? 1);
 
 const aValue = fc.constantFrom("1", "2", "3");
 const aValueOrNone = fc.constantFrom("1", "2", undefined);

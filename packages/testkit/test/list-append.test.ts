@@ -141,7 +141,7 @@ function randomHistory(random: TestRandom): ListTransaction[] {
 }
 
 test("the list-append checker agrees with exhaustive search on random histories", () => {
-  const first = Number(process.env["TITAN_SEED"] ?? Date.now() % 2 ** 30);
+  const first = Number(process.env["TITAN_SEED"] ?? 1);
   const runs = Number(process.env["TITAN_RUNS"] ?? 2_000);
   const verdicts = new Set<boolean>();
   for (let seed = first; seed < first + runs; seed++) {

@@ -3,7 +3,7 @@ import { checkHistory } from "../src/index.js";
 import { type Fault, simulate } from "./simulated-register.js";
 import { findOrder } from "./wing-gong.js";
 
-const seed = Number(process.env["TITAN_SEED"] ?? Date.now() % 2 ** 31);
+const seed = Number(process.env["TITAN_SEED"] ?? 1);
 const runs = Number(process.env["TITAN_RUNS"] ?? 4);
 const FAULTS = [
   "stale-reads",

@@ -6,7 +6,6 @@ export async function checkProperty<T>(
   check: (value: T) => void,
 ): Promise<void> {
   await fc.assert(fc.property(input, check), {
-    seed: Number(process.env["TITAN_SEED"] ?? Date.now()),
     numRuns: Number(process.env["TITAN_RUNS"] ?? 100),
   });
 }

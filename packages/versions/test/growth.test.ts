@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { SeededRandom, seedFrom } from "@titan/platform/testing";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type ChangeOptions, ORMap, ORSet } from "../src/index.js";
@@ -7,8 +8,9 @@ import { checkProperty } from "./check-property.js";
 const KEYS = ["milk", "tea"];
 const stored = <V>(value: V): V => JSON.parse(JSON.stringify(value)) as V;
 const sizeOf = (value: unknown): number => JSON.stringify(value).length;
+const random = new SeededRandom(seedFrom(process.env, 1));
 /** With its own random source, a change knows nothing of earlier ones, like a new process. */
-const newWriter = (): ChangeOptions => ({ random: () => Math.random() });
+const newWriter = (): ChangeOptions => ({ random: () => random.nextInt(2 ** 32) / 2 ** 32 });
 const WRITERS: [string, () => ChangeOptions][] = [
   ["one writer", () => ({})],
   ["a new writer for each change", newWriter],

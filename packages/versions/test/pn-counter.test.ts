@@ -1,3 +1,4 @@
+import { SeededRandom, seedFrom } from "@titan/platform/testing";
 import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ORSet, PNCounter } from "../src/index.js";
@@ -58,12 +59,13 @@ test("counter functions reject invalid arguments", () => {
     expect(() => PNCounter.value(wrong as never)).toThrow(/must be a PNCounter/);
 });
 
+const random = new SeededRandom(seedFrom(process.env, 1));
 let nowMs = 1_000;
 /** Each random function stands for a process. */
 const newProcess = (writer: string) => ({
   writer,
   now: () => ++nowMs,
-  random: () => Math.random(),
+  random: () => random.nextInt(2 ** 32) / 2 ** 32,
 });
 
 function afterRestarts(start: PNCounter | undefined, count: number, writer: string): PNCounter {

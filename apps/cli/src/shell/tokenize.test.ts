@@ -52,7 +52,7 @@ describe("splitting a shell line into words", () => {
 });
 
 describe("any key that the shell prints", () => {
-  const seed = Number(process.env["TITAN_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+  const seed = Number(process.env["TITAN_SEED"] ?? 1);
   const SPECIAL = Buffer.from(" \t\n\r\\\"'#-\u001b\u202e\ufffdé😀");
 
   /** mulberry32. */

@@ -20,5 +20,5 @@ test("a key table has the same entries and iteration order as a Map", async () =
     }
     assert.deepEqual([table.size, table.values()], [model.size, [...model.values()]]);
   });
-  await fc.assert(property, { numRuns: 30, seed: Number(process.env["TITAN_SEED"] ?? Date.now()) });
+  await fc.assert(property, { numRuns: 30 });
 });

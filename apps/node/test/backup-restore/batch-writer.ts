@@ -1,9 +1,10 @@
 /** Writes to a cluster and records each acknowledged write, to know its state at any revision. */
 import assert from "node:assert/strict";
-import { hash, randomBytes, randomInt } from "node:crypto";
+import { hash, randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TitanClient } from "@titan/client";
 import type { BackupManifest } from "@titan/client/backup";
+import { SeededRandom } from "@titan/platform/testing";
 import { Ledger } from "@titan/testkit/history";
 import { assertLedger, underLoad } from "../harness/load.js";
 
@@ -30,10 +31,12 @@ export class BatchWriter {
    * Random bytes of which all values are slices, so values compress poorly and need not be stored.
    */
   readonly #noise: Buffer;
+  readonly #random: SeededRandom;
   #version = 0;
 
-  constructor(client: TitanClient<Uint8Array>, bytes: number, valueBytes: number) {
+  constructor(client: TitanClient<Uint8Array>, bytes: number, valueBytes: number, seed: number) {
     this.#client = client;
+    this.#random = new SeededRandom(seed);
     this.#groups = Math.ceil(bytes / valueBytes / GROUP_KEYS);
     this.#valueBytes = valueBytes;
     this.#noise = randomBytes(NOISE_BYTES + valueBytes);
@@ -57,8 +60,15 @@ export class BatchWriter {
     rate = Number.POSITIVE_INFINITY,
   ): Promise<Result> {
     const write = () => {
-      const keys = keysOf(randomInt(this.#groups), randomInt(GROUP_KEYS + 8), 3);
-      return Promise.all([this.#write(keys, randomInt(8) === 0), sleep((1000 * writers) / rate)]);
+      const keys = keysOf(
+        this.#random.nextInt(this.#groups),
+        this.#random.nextInt(GROUP_KEYS + 8),
+        3,
+      );
+      return Promise.all([
+        this.#write(keys, this.#random.nextInt(8) === 0),
+        sleep((1000 * writers) / rate),
+      ]);
     };
     const steps = Array.from({ length: writers }, () => write);
     return underLoad(steps, work);

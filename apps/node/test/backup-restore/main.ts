@@ -39,7 +39,7 @@ function withClient<Result>(
 }
 
 async function takeBackups(client: TitanClient<Uint8Array>, paths: readonly [string, string]) {
-  const writer = new BatchWriter(client, flags.megabytes * MIB, flags["value-bytes"]);
+  const writer = new BatchWriter(client, flags.megabytes * MIB, flags["value-bytes"], flags.seed);
   await phase(`fill 3 nodes, 8 shards with ${flags.megabytes} MiB`, () => writer.fill());
   // Backups use a separate connection, as an operator's would, so that the load does not saturate
   // it.
@@ -88,6 +88,6 @@ async function run(directory: string): Promise<void> {
   });
 }
 
-await runSuite({ success: "Everything was restored." }, () =>
+await runSuite({ success: "Everything was restored.", seed: flags.seed }, () =>
   withTemporaryDirectory("titan-backups", run),
 );

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { Readable, Writable } from "node:stream";
 import { TitanClient } from "@titan/client";
 import { type BackupProgress, backup, readBackup, restore } from "@titan/client/backup";
+import { seedFrom } from "@titan/platform/testing";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { startNode } from "../../src/wiring/node.js";
@@ -206,7 +207,12 @@ describe("with three nodes", () => {
     cluster = await TestCluster.start({ shards: 2, waitTimeoutMs: 120_000 });
     const endpoints = cluster.nodes.map((id) => cluster.endpoint(id));
     client = new TitanClient({ endpoints, exactlyOnce: true, timeoutMs: 60_000 });
-    writer = new BatchWriter(client.view({ values: "bytes" }), 6_000_000, 4096);
+    writer = new BatchWriter(
+      client.view({ values: "bytes" }),
+      6_000_000,
+      4096,
+      seedFrom(process.env, 1),
+    );
     await writer.fill();
   });
   afterAll(async () => {

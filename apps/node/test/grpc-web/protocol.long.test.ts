@@ -154,9 +154,8 @@ test("arbitrary bytes cause no internal error, and the node keeps serving", asyn
     const { status } = await post(path, form === "text" ? body.toString("base64") : body, headers);
     expect([Status.UNKNOWN, Status.INTERNAL]).not.toContain(status);
   });
-  const seed = process.env["TITAN_SEED"];
   const numRuns = Number(process.env["TITAN_RUNS"] ?? 500);
-  await fc.assert(property, { numRuns, ...(seed !== undefined && { seed: Number(seed) }) });
+  await fc.assert(property, { numRuns });
   await client.put("afterwards", "v");
   expect(await client.get("afterwards")).toBe("v");
 });

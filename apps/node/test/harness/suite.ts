@@ -19,7 +19,7 @@ type Flags<Defaults> = {
  * scheduled, and `--verbose` prints the nodes' logs.
  */
 export function readFlags<Defaults extends object>(defaults: Defaults) {
-  const seed = Number(process.env["TITAN_SEED"] ?? Date.now() % 2 ** 31);
+  const seed = Number(process.env["TITAN_SEED"] ?? 1);
   const flags: Record<string, unknown> = { seed, verbose: false, ...defaults };
   const options = Object.entries(flags).map(
     ([name, value]) => [name, { type: typeof value === "boolean" ? "boolean" : "string" }] as const,

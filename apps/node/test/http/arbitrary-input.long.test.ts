@@ -5,7 +5,7 @@ import type { RunningNode } from "../../src/wiring/running-node.js";
 import { TlsRig } from "../tls/rig.js";
 import { ApiClient, escaped, head, RawConnection } from "./api-client.js";
 
-const seed = Number(process.env["TITAN_SEED"] ?? Date.now() % 2 ** 31);
+const seed = Number(process.env["TITAN_SEED"] ?? 1);
 const runs = { seed, numRuns: Number(process.env["TITAN_RUNS"] ?? 300) };
 const rig = new TlsRig();
 let node: RunningNode;

@@ -129,7 +129,7 @@ testWith(from)(
             assert(isDeepStrictEqual(actual[name], expected[name]), `the replicas differ: ${name}`);
         },
       );
-      const { TITAN_RUNS = 20, TITAN_SEED = Date.now() } = process.env;
+      const { TITAN_RUNS = 20, TITAN_SEED = 1 } = process.env;
       await fc.assert(property, {
         numRuns: Number(TITAN_RUNS),
         seed: Number(TITAN_SEED),

@@ -106,8 +106,8 @@ test("take() commands mixed with other writes in one batch match a simple model"
     const answers = await fixture.runAll(bodies.map((body, nowMs) => command(body, nowMs)));
     expect(answers.map((answer) => keysOf(decodeResult(answer)))).toEqual(expected);
   });
-  const { TITAN_SEED: seed, TITAN_RUNS: runs = 15 } = process.env;
-  await fc.assert(property, { numRuns: Number(runs), ...(seed && { seed: Number(seed) }) });
+  const { TITAN_RUNS: runs = 15 } = process.env;
+  await fc.assert(property, { numRuns: Number(runs) });
 });
 
 test("the watch history rebuilt after a crash includes deletions and TTL changes, even of old keys", async () => {

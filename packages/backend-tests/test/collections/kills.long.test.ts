@@ -5,6 +5,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { openShared } from "@titan/bitcask/shared";
+import { seedFrom } from "@titan/bitcask/testing";
 import { TitanClient } from "@titan/client";
 import { openCollection } from "@titan/collections";
 import { TestCluster } from "@titan/node/testing";
@@ -12,6 +13,8 @@ import { expect, onTestFinished, test } from "vitest";
 
 const RECORDS = 5000;
 const MIN_KILLS = 8;
+const SEED = seedFrom(process.env, 1);
+const WRITER = join(import.meta.dirname, "writer.mjs");
 
 const PLACES = {
   async "shared store"() {
@@ -40,7 +43,7 @@ const PLACES = {
 };
 
 test.each(Object.entries(PLACES))(
-  "indexes stay consistent with their records when processes are killed, on a %s",
+  `indexes stay consistent with their records when processes are killed, on a %s (TITAN_SEED=${SEED})`,
   async (_, start) => {
     const { place, open, restart } = await start();
     {
@@ -61,8 +64,9 @@ test.each(Object.entries(PLACES))(
     }
     const counts: Record<string, number> = {};
     const crashes: unknown[] = [];
+    let nextSeed = SEED;
     const launch = (at: number) =>
-      fork(join(import.meta.dirname, "writer.mjs"), [at < 2 ? "old" : "new", place, `${RECORDS}`], {
+      fork(WRITER, [at < 2 ? "old" : "new", place, `${RECORDS}`, `${nextSeed++}`], {
         execArgv: [],
       })
         .on("message", (what: string) => (counts[what] = (counts[what] ?? 0) + 1))

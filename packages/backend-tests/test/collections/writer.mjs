@@ -1,8 +1,9 @@
 /** A process of kills.long.test.ts. It writes until it is killed, and builds indexes if it is "new". */
 import { once } from "node:events";
+import { SeededRandom } from "@titan/bitcask/testing";
 import { openCollection } from "@titan/collections";
 
-const [version, place, records] = process.argv.slice(2);
+const [version, place, records, seed] = process.argv.slice(2);
 // Starting processes is most of the test's cost, so each loads only its own backend.
 const isCluster = place.startsWith("127.");
 const { classifyError, TitanClient } = await import(isCluster ? "@titan/client" : "@titan/bitcask");
@@ -13,7 +14,8 @@ const old = { email: { fields: ["email"], unique: true } };
 const added = { handle: { fields: ["handle"], unique: true }, tag: { fields: ["tags[]", "age"] } };
 const indexes = version === "old" ? old : { ...old, ...added };
 const EXPECTED = ["duplicate", "timeout", "unavailable", "compacted"];
-const below = (bound) => Math.floor(Math.random() * bound);
+const random = new SeededRandom(Number(seed));
+const below = (bound) => random.nextInt(bound);
 
 process.on("disconnect", () => process.exit());
 const options = { key: "id", indexes, build: false, timeoutMs: 120_000 };

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { seedFrom } from "../testing/index.js";
 import { fromStoredKey, storedBytes } from "./stored-key.js";
 
-const seed = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
+const seed = seedFrom(process.env, 1);
 
 /** Bytes in which zeros are common, since those are what the mapping is about. */
 const key = fc

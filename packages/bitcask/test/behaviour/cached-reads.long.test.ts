@@ -136,7 +136,7 @@ class Twins {
   }
 }
 
-const seed = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
+const seed = seedFrom(process.env, 1);
 
 test.each(FORM_NAMES)(`no read of a %s store tells of an old version, TITAN_SEED=${seed}`, (form) =>
   new Twins(form, seed).run(),

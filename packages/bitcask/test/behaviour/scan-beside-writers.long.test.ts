@@ -82,7 +82,7 @@ function turn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-const seed = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
+const seed = seedFrom(process.env, 1);
 process.stdout.write(`scans beside writers, TITAN_SEED=${seed}\n`);
 
 for (const sync of MODES) {

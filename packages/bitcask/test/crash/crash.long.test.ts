@@ -132,7 +132,7 @@ describe.each(INDEX_MODES)(
     );
 
     test("does not harm a store under random workloads", async () => {
-      const seed = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
+      const seed = seedFrom(process.env, 1);
       await exploreRandom(index, seed, index === "disk" && !IS_THOROUGH ? 6 : 12, bounds);
     });
 
@@ -150,7 +150,7 @@ describe.each(INDEX_MODES)(
     test.runIf(SECONDS > 0)(
       "does not harm a store in a random run that lasts TITAN_SECONDS",
       async () => {
-        const first = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
+        const first = seedFrom(process.env, 1);
         const end = performance.now() + SECONDS * 1000;
         const isOver = (): boolean => performance.now() > end;
         for (let seed = first; !isOver(); seed += 1) {

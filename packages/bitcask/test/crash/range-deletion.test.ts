@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { type MemoryDisk, SeededRandom, seedFrom } from "../../src/testing/index.js";
 import { StoreFixture } from "../behaviour/store-fixture.js";
 
-const SEED = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
+const SEED = seedFrom(process.env, 1);
 /** Two of these fill a batch. */
 const OLD_KEYS = Array.from({ length: 9 }, (_, at) => `k${at}`.padEnd(400, "-"));
 const NEW_KEYS = ["a", "k4", "b", "k9", "k0", "ready"];

@@ -213,7 +213,7 @@ test.each(INDEX_MODES)(
       store = await open(path, { ...options, ...(index === "disk" && TINY_INDEX) });
       return store;
     });
-    const seed = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
+    const seed = seedFrom(process.env, 1);
     const random = new SeededRandom(seed);
     const totals = { seeks: 0, rows: 0, iterators: 0 };
     try {

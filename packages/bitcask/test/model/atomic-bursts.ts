@@ -15,7 +15,7 @@ import { type IndexMode, TINY_INDEX } from "../crash/index-modes.js";
 import { entryOf, type Model, pass, pick, randomCall } from "./atomic-calls.js";
 
 const RUNS = Math.ceil(Number(process.env["TITAN_RUNS"] ?? 120) / 8);
-const SEED = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
+const SEED = seedFrom(process.env, 1);
 /** A run continues until its disk index has flushed and compacted. */
 const MAX_BURSTS = 50;
 

@@ -47,7 +47,7 @@ export function testRandomLives(
   test(
     `${runs} random lives with a ${index} index show what a map with a clock would show`,
     async () => {
-      const seed = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
+      const seed = seedFrom(process.env, 1);
       const counts = new Map<string, number>();
       // Without `size`, lives end after ten actions, too few for each kind to come up at every seed.
       const length = { maxCommands: 30, size: "max" } as const;

@@ -11,7 +11,7 @@ import type { IndexMode } from "../crash/index-modes.js";
 import { type Call, entryOf, type Model, pick, randomCall } from "./atomic-calls.js";
 
 const RUNS = Math.ceil(Number(process.env["TITAN_RUNS"] ?? 120) / 40);
-const SEED = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
+const SEED = seedFrom(process.env, 1);
 /** Long keys make small batches. They sort between the keys "a" and "a1" of the random calls. */
 const FILLERS = Array.from({ length: 120 }, (_, at) => `a0${at}`.padEnd(400, "-"));
 const OLD_KEYS = [...FILLERS, "a", "a1", "a2", "b1"];

@@ -11,7 +11,7 @@ import { INDEX_MODES, type IndexMode } from "../crash/index-modes.js";
 import { type Action, action } from "./actions.js";
 import { Subject } from "./subject.js";
 
-const FIRST_SEED = seedFrom(process.env, Math.floor(Math.random() * 2 ** 30));
+const FIRST_SEED = seedFrom(process.env, 1);
 /** A life here is as long as a hundred of the other model tests. */
 const LIVES = Math.ceil(Number(process.env["TITAN_RUNS"] ?? 300) / 100);
 const LASTING_KEYS = 24;

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { ClientError, isClientError } from "./errors.js";
 import { keyFromBytes, keyToBytes } from "./keys.js";
 
-const seed = Number(process.env["TITAN_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+const seed = Number(process.env["TITAN_SEED"] ?? 1);
 
 describe(`with TITAN_SEED=${seed}`, () => {
   test("every well-formed string round-trips, including a byte order mark and NUL", async () => {

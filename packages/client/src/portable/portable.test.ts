@@ -7,8 +7,7 @@ import { expect, test } from "vitest";
 import { Bytes } from "./bytes.js";
 import { createHash, isDeepStrictEqual, isUtf8, randomInt, types } from "./index.js";
 
-const seed = process.env["TITAN_SEED"];
-const RUNS = { numRuns: 200, ...(seed !== undefined && { seed: Number(seed) }) };
+const RUNS = { numRuns: 200 };
 const encodings = fc.constantFrom("utf8", "latin1", "hex", "base64", "base64url");
 
 test("bytes are encoded, decoded and ordered as by Buffer", async () => {

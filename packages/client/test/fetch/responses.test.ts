@@ -419,9 +419,8 @@ test("arbitrary response bytes in any chunking give a result, or an error that c
         { revision: expect.any(Number) },
       ]);
   });
-  const seed = process.env["TITAN_SEED"];
   const numRuns = Number(process.env["TITAN_RUNS"] ?? 200);
-  await fc.assert(property, { numRuns, ...(seed !== undefined && { seed: Number(seed) }) });
+  await fc.assert(property, { numRuns });
 });
 
 test.each<[object | undefined, RegExp]>([

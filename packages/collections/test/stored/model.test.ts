@@ -11,7 +11,7 @@ import {
 } from "../../src/index.js";
 import { BACKENDS, type Db } from "../backends.js";
 
-const SEED = Number(process.env["TITAN_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+const SEED = Number(process.env["TITAN_SEED"] ?? 1);
 const RUNS = Number(process.env["TITAN_RUNS"] ?? 20);
 
 /** It has a converted field, a coerced one, a default and a derived one. */

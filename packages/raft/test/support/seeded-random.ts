@@ -2,10 +2,9 @@
 
 import type { Random } from "../../src/core/index.js";
 
-/** Returns `TITAN_SEED` if it is set, and otherwise a random seed. */
+/** Returns `TITAN_SEED` if it is set, and otherwise 1. */
 export function testSeed(): number {
-  const given = process.env["TITAN_SEED"];
-  return given === undefined || given === "" ? Math.floor(Math.random() * 2 ** 31) : Number(given);
+  return Number(process.env["TITAN_SEED"] || 1);
 }
 
 /** A small generator of good enough quality (mulberry32, public domain). */

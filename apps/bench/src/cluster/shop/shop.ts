@@ -1,5 +1,5 @@
 /** A small shop. Its operations run on any store, and check each answer against what was acknowledged. */
-import { randomInt } from "node:crypto";
+import { SeededRandom, seedFrom } from "@titan/bitcask/testing";
 import { pick, repeat } from "../../load.js";
 
 export type Customer = Readonly<{ id: number; email: string; name: string; address: string }>;
@@ -58,6 +58,7 @@ export class Shop {
   /** The IDs of each customer's acknowledged orders. */
   readonly #placed = Array.from({ length: CUSTOMERS }, (): number[] => []);
   readonly #updates = new Uint32Array(FIRST_ORDERS);
+  readonly #random = new SeededRandom(seedFrom(process.env, 1));
   #orders = 0;
   #sold = 0;
 
@@ -79,18 +80,18 @@ export class Shop {
   }
 
   async get(): Promise<void> {
-    const id = randomInt(CUSTOMERS);
+    const id = this.#random.nextInt(CUSTOMERS);
     this.#check((await this.#store.customer(id))?.address === textOf(id), "a wrong customer");
   }
 
   async lookUp(): Promise<void> {
-    const { email, address } = customerOf(randomInt(CUSTOMERS));
+    const { email, address } = customerOf(this.#random.nextInt(CUSTOMERS));
     const found = await this.#store.customerByEmail(email);
     this.#check(found?.address === address, "a wrong customer");
   }
 
   async newest(): Promise<void> {
-    const customer = randomInt(CUSTOMERS);
+    const customer = this.#random.nextInt(CUSTOMERS);
     const known = pick(this.#placed, customer).slice(-PAGE);
     const orders = await this.#store.newestOrders(customer, PAGE);
     const ids = orders.map(({ id }) => id);
@@ -104,13 +105,13 @@ export class Shop {
   }
 
   async insert(): Promise<void> {
-    const order = this.#newOrder(randomInt(CUSTOMERS));
+    const order = this.#newOrder(this.#random.nextInt(CUSTOMERS));
     await this.#store.insert(order);
     this.#acknowledge(order);
   }
 
   async update(): Promise<void> {
-    const id = randomInt(FIRST_ORDERS);
+    const id = this.#random.nextInt(FIRST_ORDERS);
     const known = this.#updates[id] as number;
     const order = await this.#store.update(id, (old) => {
       const version = old.version + 1;
@@ -121,7 +122,7 @@ export class Shop {
   }
 
   async checkout(product?: number): Promise<void> {
-    const order = this.#newOrder(randomInt(CUSTOMERS), product);
+    const order = this.#newOrder(this.#random.nextInt(CUSTOMERS), product);
     const [customer, bought] = await this.#store.checkout(order);
     const isRight = customer?.id === order.customer && bought?.price === priceOf(order.product);
     this.#check(isRight, "a wrong checkout");
@@ -131,7 +132,7 @@ export class Shop {
 
   /** Half of these buy the same product. */
   contendedCheckout(): Promise<void> {
-    return this.checkout(randomInt(2) === 0 ? 0 : undefined);
+    return this.checkout(this.#random.nextInt(2) === 0 ? 0 : undefined);
   }
 
   async load(): Promise<void> {
@@ -142,7 +143,7 @@ export class Shop {
   }
 
   mixed(): Promise<void> {
-    return this[pick(MIX, randomInt(MIX.length))]();
+    return this[pick(MIX, this.#random.nextInt(MIX.length))]();
   }
 
   async checkTotals(): Promise<void> {
@@ -156,7 +157,7 @@ export class Shop {
     }
   }
 
-  #newOrder(customer: number, product = randomInt(PRODUCTS)): Order {
+  #newOrder(customer: number, product = this.#random.nextInt(PRODUCTS)): Order {
     const id = this.#orders++;
     const [placed, note] = [FIRST_TIME + id, textOf(id)];
     return { id, customer, product, placed, status: "new", version: 0, total: 0, note };

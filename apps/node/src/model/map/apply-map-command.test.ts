@@ -272,13 +272,8 @@ test("the map's invariants hold after any commands, and a refused command change
       expect(replayed).toEqual(map);
     },
   );
-  await fc.assert(property, { numRuns: 150, ...seedOf() });
+  await fc.assert(property, { numRuns: 150 });
 });
-
-function seedOf(): { readonly seed?: number } {
-  const { TITAN_SEED } = process.env;
-  return TITAN_SEED === undefined ? {} : { seed: Number(TITAN_SEED) };
-}
 
 test("malformed maps and commands are refused", () => {
   const good = mapOf("ada");

@@ -5,8 +5,7 @@ import { KeySlice } from "../keys/key-probe.js";
 import { createLocation, type Location } from "../location.js";
 import { Keydir } from "./keydir.js";
 
-/** `TITAN_SEED` or a fresh one, printed so that a failure can be replayed. */
-const seed = Number(process.env["TITAN_SEED"] ?? Date.now() % 2 ** 31);
+const seed = Number(process.env["TITAN_SEED"] ?? 1);
 process.stdout.write(`TITAN_SEED=${seed}\n`);
 
 // A crowded machine may take long; what is tested is not time.

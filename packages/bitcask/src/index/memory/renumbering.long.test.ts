@@ -103,7 +103,7 @@ class Subject {
 }
 
 describe("a keydir that was saved and restored", () => {
-  const seed = Number(process.env["TITAN_SEED"] ?? Date.now() % 2 ** 31);
+  const seed = Number(process.env["TITAN_SEED"] ?? 1);
   process.stdout.write(`TITAN_SEED=${seed}\n`);
 
   test("keeps its keys in order and accepts writes, through several saves", () => {
