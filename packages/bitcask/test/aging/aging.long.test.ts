@@ -5,6 +5,7 @@
  */
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, test } from "vitest";
+import { runSizes } from "../../src/index/disk/runs/run-sizes.js";
 import type { Bitcask, Random, Snapshot } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";
 import { SeededRandom, seedFrom } from "../../src/testing/index.js";
@@ -12,11 +13,16 @@ import { INDEX_MODES, type IndexMode } from "../crash/index-modes.js";
 import { AgingMachine } from "./aging-machine.js";
 import { ROUND_MS, TURNOVER_KINDS, Turnover, type TurnoverPlan } from "./turnover.js";
 
-const FIRST_SEED = seedFrom(process.env, Math.floor(Math.random() * 2 ** 30));
+const FIRST_SEED = seedFrom(process.env, 1);
 const RUNS = Number(process.env["TITAN_RUNS"] ?? 8);
+/** With a disk index, this seed is measured while nearly full upper levels are being compacted. */
+const PEAKING_SEED = 1046421183;
 const FILE_BYTES = 4096;
 const YOUNG_ROUNDS = 8;
 const ROUNDS = 11 * YOUNG_ROUNDS;
+const TINY_MEMTABLE = 100;
+/** What an entry with one of the turnover's keys takes in the runs of such a memtable. */
+const TINY_ENTRY_BYTES = 100;
 const DATA = /\.data(\.tmp)?$/;
 
 /**
@@ -47,6 +53,20 @@ const NOISE = {
   timers: 3,
 };
 
+/**
+ * The bytes by which a disk index swings between compactions, whatever its age and live data. Tiny
+ * memtables fill the upper levels, which a young store has not yet done. Level `n` is due when it has
+ * `tiersPerLevel ** (n + 1)` memtables, and its compaction writes up to as much again before it
+ * removes them.
+ */
+function swingBytes({ memtableEntries }: InternalOptions): number {
+  if (memtableEntries !== TINY_MEMTABLE) return 0;
+  const { tieredLevels, tiersPerLevel } = runSizes(memtableEntries);
+  let memtables = 0;
+  for (let level = 0; level < tieredLevels; level++) memtables += tiersPerLevel ** (level + 1);
+  return 2 * memtables * memtableEntries * TINY_ENTRY_BYTES;
+}
+
 /** Consecutive seeds have different programs, so that a few seeds cover them all. */
 function choosePlan(index: IndexMode, seed: number, random: Random): Plan {
   const pick = <T>(...items: readonly T[]): T => items[random.nextInt(items.length)] as T;
@@ -56,7 +76,7 @@ function choosePlan(index: IndexMode, seed: number, random: Random): Plan {
   const lastingKeys = pick(40, 80, 160);
   const tuning =
     index === "disk"
-      ? { memtableEntries: pick(100, 400), countedIndexBytes: pick(500, 2 ** 20) }
+      ? { memtableEntries: pick(TINY_MEMTABLE, 400), countedIndexBytes: pick(500, 2 ** 20) }
       : { minImagedKeys: pick(0, 16_384, 16_384), imageTailRecords: 256 };
   return {
     program,
@@ -72,6 +92,8 @@ function choosePlan(index: IndexMode, seed: number, random: Random): Plan {
 }
 
 class Life {
+  /** The size of the index after each round. */
+  readonly indexSizes: number[] = [];
   readonly #plan: Plan;
   readonly #random: Random;
   readonly #machine: AgingMachine;
@@ -111,6 +133,7 @@ class Life {
     for (let round = 1; round <= rounds; round++) {
       await this.#turnover.writeRound(this.#db, this.#nowMs);
       const figures = this.#measure();
+      this.indexSizes.push(figures.indexBytes);
       for (const name of names) peaks[name] = Math.max(peaks[name], figures[name]);
       if (round % (2 * YOUNG_ROUNDS) === 0 || round === rounds) {
         const readBytes = await this.#checkContents();
@@ -185,7 +208,7 @@ class Life {
 describe.each(INDEX_MODES)("with a %s index, a store stays the same size as it ages", (index) => {
   const seeds = Array.from({ length: RUNS }, (_, run) => FIRST_SEED + run);
 
-  test.each(seeds)("TITAN_SEED=%i", async (seed) => {
+  test.each([...new Set([...seeds, PEAKING_SEED])])("TITAN_SEED=%i", async (seed) => {
     const random = new SeededRandom(seed);
     const plan = choosePlan(index, seed, random);
     try {
@@ -194,11 +217,18 @@ describe.each(INDEX_MODES)("with a %s index, a store stays the same size as it a
       const young = await life.run(YOUNG_ROUNDS);
       const old = await life.run(ROUNDS - YOUNG_ROUNDS);
       for (const [name, noise] of Object.entries(NOISE) as [keyof Figures, number][]) {
+        const swing = name === "indexBytes" ? swingBytes(plan.options) : 0;
         ok(
-          old[name] <= 2 * young[name] + noise,
+          old[name] <= 2 * young[name] + noise + swing,
           `${name} grew from ${young[name]} to ${old[name]}`,
         );
       }
+      // A swing ends with its compactions, but a leak stays.
+      const least = Math.min(...life.indexSizes.slice(-2 * YOUNG_ROUNDS));
+      ok(
+        least <= young.indexBytes + NOISE.indexBytes,
+        `the index grew from ${young.indexBytes} bytes, and no longer falls below ${least}`,
+      );
       await life.end();
     } catch (error) {
       process.stdout.write(`TITAN_SEED=${seed}: ${JSON.stringify(plan)}\n`);

@@ -99,6 +99,13 @@ export const INDEX_BUGS = [
     foundBy: ["test/aging/aging.long.test.ts", "memory index"],
   },
   {
+    name: "tombstones never make a disk index compact",
+    file: "src/index/disk/runs/compaction-policy.ts",
+    before: "MAX_TOMBSTONE_SHARE = 0.25",
+    after: "MAX_TOMBSTONE_SHARE = 1",
+    foundBy: ["test/aging/aging.long.test.ts", "disk index"],
+  },
+  {
     name: "a restart forgets the progress of a pass",
     file: "src/engine/open/recovery.ts",
     before: "listed.liveAtSequence ?? 0",
