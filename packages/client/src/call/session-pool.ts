@@ -168,12 +168,16 @@ export class SessionPool {
   }
 
   async #room(scope: CallScope): Promise<void> {
-    const { promise: room, resolve: go } = Promise.withResolvers<void>();
-    this.#line.add(go);
+    let go: (() => void) | undefined;
     try {
-      await scope.race(room);
+      await scope.race(
+        new Promise<void>((resolve) => {
+          go = resolve;
+          this.#line.add(resolve);
+        }),
+      );
     } finally {
-      this.#line.delete(go);
+      if (go !== undefined) this.#line.delete(go);
     }
   }
 }

@@ -225,7 +225,11 @@ export class WaitingCalls {
       const message = `${this.bytes} bytes of writes are waiting to be queued (maxWaitingBytes); await earlier ones`;
       throw notApplied("BITCASK_OVERLOADED", message);
     }
-    const { promise: answer, resolve, reject } = Promise.withResolvers<unknown>();
+    let resolve!: WaitingCall["resolve"];
+    let reject!: WaitingCall["reject"];
+    const answer = new Promise<unknown>((...settlers) => {
+      [resolve, reject] = settlers;
+    });
     const { onDecided, isClosed: followsFailure } = this.#backlog;
     const waiting = { ...call, onDecided, followsFailure, answer, resolve, reject };
     const staysInLine = this.#calls.length > 0 || this.#stopsLine(waiting);

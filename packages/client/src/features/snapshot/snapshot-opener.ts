@@ -74,9 +74,11 @@ export class SnapshotOpener {
     }
     const scope = caller.openScope(options);
     const line = this.#waiting.get(target.name) ?? new Set();
-    const { promise: handle, resolve, reject } = Promise.withResolvers<SnapshotHandle>();
-    const waiter: Waiter = { scope, inContext: captureContext(), resolve, reject };
-    this.#waiting.set(target.name, line.add(waiter));
+    let waiter: Waiter | undefined;
+    const handle = new Promise<SnapshotHandle>((resolve, reject) => {
+      waiter = { scope, inContext: captureContext(), resolve, reject };
+      this.#waiting.set(target.name, line.add(waiter));
+    });
     this.#waiters += 1;
     try {
       return await scope.race(handle);
@@ -87,7 +89,7 @@ export class SnapshotOpener {
         : error;
     } finally {
       this.#waiters -= 1;
-      line.delete(waiter);
+      line.delete(waiter as Waiter);
       scope.finish();
     }
   }

@@ -34,7 +34,8 @@ export class CallOrder {
 
   /** Runs a write after the earlier calls. @param updated the record's ID, for an `update` */
   run<R>(call: (invoke: Invoke) => Promise<R>, updated?: string): Promise<R> {
-    const { promise: released, resolve: release } = Promise.withResolvers<void>();
+    let release!: () => void;
+    const released = new Promise<void>((resolve) => (release = resolve));
     const invoke: Invoke = (change) => {
       const next = change();
       // An asynchronous update function may await a later call. To avoid a deadlock, later calls
