@@ -150,8 +150,7 @@ export class MemoryBudget {
    * @returns a function that removes the call from the queue
    */
   enqueue(owner: string, onRoom: () => void): () => void {
-    const line = this.#waiting.get(owner) ?? new Set();
-    this.#waiting.set(owner, line.add(onRoom));
+    const line = this.#waiting.getOrInsert(owner, new Set()).add(onRoom);
     return () => {
       if (line.delete(onRoom) && line.size === 0) this.#waiting.delete(owner);
     };

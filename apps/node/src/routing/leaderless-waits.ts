@@ -31,8 +31,7 @@ export class LeaderlessWaits {
    * @returns a function that ends the wait
    */
   begin(shard: number, calls: number, nowMs: number): () => void {
-    const waiting = this.#shards.get(shard) ?? { calls: 0, sinceMs: nowMs };
-    this.#shards.set(shard, waiting);
+    const waiting = this.#shards.getOrInsert(shard, { calls: 0, sinceMs: nowMs });
     waiting.calls += calls;
     this.#calls += calls;
     return () => {

@@ -40,7 +40,7 @@ export async function openShardReplica(
     });
   } catch (error) {
     // The host closes only state machines whose group it has opened, so close this one here.
-    await machine.close();
+    await machine.close().catch(() => undefined);
     // Damage at the end of a store looks like a torn write and is truncated, which can leave the store
     // behind the start of the log. Other replicas still have that data, so reopen with the state marked
     // as lost. A store that is ahead of its log stays an error, because then the log has lost entries

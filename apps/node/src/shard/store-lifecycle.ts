@@ -1,5 +1,6 @@
 /** Opens, replaces and closes a replica's store, and tracks whether its state has been lost. */
 
+import { closeAfter } from "@titan/platform";
 import { isIndexDamage } from "../model/kv/engine-failure.js";
 import { KvError } from "../model/kv/kv-error.js";
 import type { CommandRunner } from "./commands/command-runner.js";
@@ -178,14 +179,11 @@ export class StoreLifecycle {
     if (opened === undefined) return this.#owner.history.reset(this.#owner.revision());
     const { db, store } = opened;
     try {
-      let history: Uint8Array;
-      try {
+      const history = await closeAfter(db, async () => {
         await store.write();
         await this.loadHistory();
-        history = this.#owner.history.encode((key) => db.getSync(key), { withReferences: true });
-      } finally {
-        await db.close();
-      }
+        return this.#owner.history.encode((key) => db.getSync(key), { withReferences: true });
+      });
       // The history is saved last, so that it is never ahead of the store.
       await this.directory.saveHistory(toHistoryFile(this.#owner.revision(), history));
       await this.#journal.clear();

@@ -1,7 +1,13 @@
 /** What a node with `--auto-join` does after it has left its cluster. */
 
 import { once } from "node:events";
-import { type FileSystem, readSmallFile, replaceFile, syncNames } from "@titan/platform";
+import {
+  closeAfter,
+  type FileSystem,
+  readSmallFile,
+  replaceFile,
+  syncNames,
+} from "@titan/platform";
 import { NodeDirectory } from "../cluster/join/node-identity.js";
 import type { Logger } from "../model/logger.js";
 import { NodeError } from "../model/node-error.js";
@@ -43,7 +49,7 @@ export async function discardDepartedData(
     );
   }
   const lock = await lockDataDirectory({ directory, ports });
-  try {
+  await closeAfter({ close: () => lock.release() }, async () => {
     if (!(await directory.hasLeft())) return;
     await directory.mark("join-only", "This node must not create a cluster: it has left one.\n");
     const kept = await keepReplicas(directory, ports.fileSystem);
@@ -60,9 +66,7 @@ export async function discardDepartedData(
       await removeTree(ports.fileSystem, path);
       await syncNames(ports.fileSystem, directory.path);
     }
-  } finally {
-    await lock.release();
-  }
+  });
 }
 
 /**

@@ -1,5 +1,6 @@
 /** The handle of a started node: its addresses, its status and its shutdown. */
 
+import { closeAfter } from "@titan/platform";
 import type { GetStatusResponse } from "@titan/proto";
 import type { Cluster } from "../cluster/admin/cluster.js";
 import type { RolloutGate } from "../cluster/admin/rollout-gate.js";
@@ -137,11 +138,7 @@ export class RunningNode {
     if (!isDrained) logger.warn({ timeoutMs: shutdownTimeout }, "requests in flight were aborted");
     await front.router.recovery.drain(Math.min(MAX_DRAIN_MS, shutdownTimeout));
     await cluster.drain(Math.min(MAX_DRAIN_MS, shutdownTimeout));
-    try {
-      await cluster.close();
-    } finally {
-      await closeLog();
-    }
+    await closeAfter({ close: closeLog }, () => cluster.close());
     const totals = { ...front.status.totals(), connections: server.connections.accepted };
     const { hasLostFiles } = this.#parts.failure;
     logger.info(

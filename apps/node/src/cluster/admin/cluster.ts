@@ -1,5 +1,6 @@
 /** The running components that make a node a member of its cluster, and their shutdown. */
 
+import { closeAfter } from "@titan/platform";
 import type { RaftHost } from "@titan/raft";
 import type { Logger } from "../../model/logger.js";
 import { presentNodes } from "../../model/map/cluster-map.js";
@@ -79,11 +80,7 @@ export function runningCluster(parts: ClusterParts, workers: Workers, logger: Lo
     // Do not await this yet: a worker may be blocked in a call that ends only when the host closes.
     const stopped = workers.stop();
     await replicas.close();
-    try {
-      await host.close();
-    } finally {
-      await parts.quorum.close();
-    }
+    await closeAfter(parts.quorum, () => host.close());
     await stopped;
   };
   return {

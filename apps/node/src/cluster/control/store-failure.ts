@@ -13,21 +13,18 @@ const DISPLACED =
   "are acknowledged, and earlier ones may be missing here: replace the node, or restore a backup if it is the only one";
 
 export class StoreFailure {
+  readonly #failure = Promise.withResolvers<NodeError>();
   /** Resolves when the disk has failed or `withdraw` was called. It never rejects. */
-  readonly happened: Promise<NodeError>;
+  readonly happened = this.#failure.promise;
   /** Whether the failure is that another program has changed files of the node. */
   hasLostFiles = false;
   readonly #logger: Logger;
-  #resolve: (error: NodeError) => void = () => undefined;
   #admissions: readonly Admission[] = [];
   #health: HealthState | undefined;
   #hasFailed = false;
 
   constructor(logger: Logger) {
     this.#logger = logger;
-    this.happened = new Promise((resolve) => {
-      this.#resolve = resolve;
-    });
   }
 
   get hasFailed(): boolean {
@@ -80,7 +77,7 @@ export class StoreFailure {
     this.#logger.error({ error: error.cause }, error.message);
     this.#health?.set("not-serving");
     for (const admission of this.#admissions) admission.stop(refusal);
-    this.#resolve(error);
+    this.#failure.resolve(error);
   }
 
   /** Fails the node if `error` was caused by a store's failed write or sync. */

@@ -131,9 +131,8 @@ export class QuotaGate {
     }
     return new Promise((resolve, reject) => {
       const deadline = new Deadline(this.#deps.clock, write.scope);
-      const line = this.#waiting.get(write.shard) ?? new Set();
+      const line = this.#waiting.getOrInsert(write.shard, new Set());
       line.add({ write, deadline, round: this.#round, resolve, reject });
-      this.#waiting.set(write.shard, line);
       if (!this.#isServing) void this.#serve();
     });
   }

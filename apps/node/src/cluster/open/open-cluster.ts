@@ -66,7 +66,7 @@ export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
     work = startWorkers(setup, parts, { meta, group, machine });
     return runningCluster({ ...parts, ...work, meta, host }, work.workers, setup.logger);
   } catch (error) {
-    await Promise.all([host.close(), storage.quorum.close()]);
+    await Promise.allSettled([host.close(), storage.quorum.close()]);
     throw error;
   }
 }

@@ -73,7 +73,7 @@ export async function startHost(
       },
     );
   } catch (error) {
-    await transport.close();
+    await transport.close().catch(() => undefined);
     throw error;
   }
   if (forks.has(META_GROUP)) quarantine(host);

@@ -88,7 +88,7 @@ export class ClusterClock implements ClusterTime {
   driftMs = 0;
   readonly #deps: ClusterClockDeps;
   readonly #startedMs: number;
-  #notifyAgreed: () => void = () => undefined;
+  readonly #notifyAgreed: () => void;
   readonly #samples = new Map<number, Sample>();
   #baseMs: number;
   #isAgreed: boolean;
@@ -111,11 +111,8 @@ export class ClusterClock implements ClusterTime {
       : clock.wallMs() - (kept?.wallMs ?? 0);
     this.#isAgreed = isSameBoot;
     this.#isGuess = !isSameBoot;
-    this.agreed = isSameBoot
-      ? Promise.resolve()
-      : new Promise((resolve) => {
-          this.#notifyAgreed = resolve;
-        });
+    ({ promise: this.agreed, resolve: this.#notifyAgreed } = Promise.withResolvers<void>());
+    if (isSameBoot) this.#notifyAgreed();
     this.#startedMs = clock.monotonicMs();
     const savedMs = Math.max(kept?.clusterMs ?? 0, kept?.reachedMs ?? 0);
     const startMs = (kept?.clusterMs ?? 0) + Math.max(0, awayMs);

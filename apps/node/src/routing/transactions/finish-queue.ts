@@ -55,10 +55,7 @@ export class FinishQueue {
   }
 
   #begin(isMerged: boolean): Batch {
-    let settle: Batch["settle"] = () => undefined;
-    const delivered = new Promise<boolean>((resolve) => {
-      settle = resolve;
-    });
+    const { promise: delivered, resolve: settle } = Promise.withResolvers<boolean>();
     const batch = { parts: [], isMerged, delivered, settle };
     this.#waiting.push(batch);
     process.nextTick(() => this.#sendNext());

@@ -75,9 +75,8 @@ export class TransactionRecovery {
       const part = { shard: replica.shard, ticket };
       if (counted.has(keyOf(part))) this.#counted.add(keyOf(part));
       if (this.#asking.has(home)) continue;
-      const parts = byHome.get(home) ?? [];
+      const parts = byHome.getOrInsert(home, []);
       if (parts.length < MAX_PARTS_PER_COMMAND) parts.push(part);
-      byHome.set(home, parts);
     }
   }
 

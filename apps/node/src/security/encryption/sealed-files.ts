@@ -35,7 +35,7 @@ export function withSealedFiles(fileSystem: FileSystem, keys: DataKeys): FileSys
       if (!header.subarray(0, MAGIC.length).equals(MAGIC)) return file;
       return new SealedFile(file, keys, header.toString("hex", MAGIC.length));
     } catch (error) {
-      await file.close();
+      await file.close().catch(() => undefined);
       throw error;
     }
   };

@@ -10,7 +10,7 @@ import {
   verify,
 } from "@titan/bitcask";
 import { type InternalOptions, PREFETCH, probeIndex } from "@titan/bitcask/internal";
-import type { FileSystem } from "@titan/platform";
+import { closeAfter, type FileSystem } from "@titan/platform";
 import { removeTree } from "./shard-directory.js";
 import type { ShardStore, StoreChange } from "./shard-store.js";
 
@@ -99,13 +99,13 @@ async function repairCheckpoint(
   if (!(await check)) return;
   await removeTree(fileSystem, path);
   const scratch = `${path}-copy`;
-  try {
-    await using copy = await Bitcask.open(scratch, { ...options, indexImage: false });
-    await copyEntries(view, copy);
-    await copy.checkpoint(path, PORTABLE);
-  } finally {
-    await removeTree(fileSystem, scratch);
-  }
+  await closeAfter({ close: () => removeTree(fileSystem, scratch) }, async () => {
+    const copy = await Bitcask.open(scratch, { ...options, indexImage: false });
+    await closeAfter(copy, async () => {
+      await copyEntries(view, copy);
+      await copy.checkpoint(path, PORTABLE);
+    });
+  });
 }
 
 async function copyEntries(view: Snapshot, copy: Bitcask): Promise<void> {

@@ -5,7 +5,13 @@
  */
 
 import { crc32 } from "node:zlib";
-import { type FileSystem, readSmallFile, syncNames, unlinkIfPresent } from "@titan/platform";
+import {
+  closeAfter,
+  type FileSystem,
+  readSmallFile,
+  syncNames,
+  unlinkIfPresent,
+} from "@titan/platform";
 import { DamagedDirectory, synced } from "./store-errors.js";
 
 const CURRENT = "current";
@@ -144,12 +150,10 @@ export class ShardDirectory {
     const aside = this.#join(`${name}.new`);
     await unlinkIfPresent(this.#fileSystem, aside);
     const file = await this.#fileSystem.open(aside, "create-exclusive");
-    try {
+    await closeAfter(file, async () => {
       await file.write(Buffer.concat([head, bytes]), 0);
       await synced(file.sync(), aside);
-    } finally {
-      await file.close();
-    }
+    });
     await this.#fileSystem.rename(aside, this.#join(name));
     await synced(syncNames(this.#fileSystem, this.path), this.path);
   }

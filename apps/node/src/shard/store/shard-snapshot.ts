@@ -9,7 +9,7 @@
  */
 
 import { crc32 } from "node:zlib";
-import { type FileSystem, syncNames } from "@titan/platform";
+import { closeAfter, type FileSystem, syncNames } from "@titan/platform";
 import { removeTree } from "./shard-directory.js";
 import type { ShardStore } from "./shard-store.js";
 import { synced } from "./store-errors.js";
@@ -54,7 +54,8 @@ async function* writeSnapshot(
       }
       yield crcBytes(crc);
     } finally {
-      await handle.close();
+      // The file was only read, so a failure to close it loses nothing.
+      await handle.close().catch(() => undefined);
     }
   }
   yield* section(END, new Uint8Array(0));
@@ -71,7 +72,7 @@ export async function readSnapshot(
   chunks: AsyncIterable<Uint8Array>,
 ): Promise<Uint8Array> {
   const source = new ByteSource(chunks);
-  try {
+  return closeAfter(source, async () => {
     const magic = await source.take(MAGIC.length);
     if (Buffer.compare(magic, MAGIC) !== 0) throw new DamagedSnapshot("invalid header");
     let history: Uint8Array | undefined;
@@ -87,9 +88,7 @@ export async function readSnapshot(
     await source.expectEnd();
     await synced(syncNames(fileSystem, directory), directory);
     return history;
-  } finally {
-    await source.close();
-  }
+  });
 }
 
 interface Head {
@@ -124,7 +123,7 @@ async function readFile(
   if (!NAME.test(head.name)) throw new DamagedSnapshot("invalid file name");
   const path = fileSystem.join(directory, head.name);
   const handle = await fileSystem.open(path, "create-exclusive");
-  try {
+  await closeAfter(handle, async () => {
     let { crc } = head;
     for (let at = 0; at < head.length;) {
       const piece = await source.takeSome(Math.min(CHUNK_BYTES, head.length - at));
@@ -134,9 +133,7 @@ async function readFile(
     }
     await expectCrc(source, crc);
     await synced(handle.sync(), path);
-  } finally {
-    await handle.close();
-  }
+  });
 }
 
 async function expectCrc(source: ByteSource, crc: number): Promise<void> {
@@ -234,11 +231,17 @@ export async function takeSnapshot(
 ): Promise<AsyncIterable<Uint8Array>> {
   const complete = await db.checkpoint(path);
   async function* chunks(): AsyncGenerator<Uint8Array, void, undefined> {
+    let hasFailed = false;
     try {
       await complete();
       yield* writeSnapshot(fileSystem, path, history);
+    } catch (error) {
+      hasFailed = true;
+      throw error;
     } finally {
-      await removeTree(fileSystem, path);
+      await removeTree(fileSystem, path).catch((error: unknown) => {
+        if (!hasFailed) throw error;
+      });
     }
   }
   return chunks();

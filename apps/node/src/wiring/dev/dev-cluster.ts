@@ -17,12 +17,12 @@ interface Member {
 }
 
 export class DevCluster {
+  readonly #end = Promise.withResolvers<number>();
   /** Resolves with the exit code once all nodes have exited and none is due to restart. */
-  readonly ended: Promise<number>;
+  readonly ended = this.#end.promise;
   readonly #members: readonly Member[];
   readonly #bin: string;
   readonly #screen: DevScreen;
-  #end: (code: number) => void = () => undefined;
   #code = EXIT_OK;
   #isStopping = false;
   #hasServed = false;
@@ -36,9 +36,6 @@ export class DevCluster {
       process: undefined,
       timer: undefined,
     }));
-    this.ended = new Promise((resolve) => {
-      this.#end = resolve;
-    });
   }
 
   /** Resolves when all nodes serve; never if the cluster ends before. */
@@ -132,7 +129,7 @@ export class DevCluster {
     if (this.#isStopping) {
       for (const { timer } of this.#members) clearTimeout(timer);
     } else if (this.#members.some(({ timer }) => timer !== undefined)) return;
-    if (this.#members.every(({ process }) => process === undefined)) this.#end(this.#code);
+    if (this.#members.every(({ process }) => process === undefined)) this.#end.resolve(this.#code);
   }
 }
 
