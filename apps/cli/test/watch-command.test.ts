@@ -80,10 +80,12 @@ describe("watch", () => {
 
   test.each([
     [["k", "--keys-only"], { prefix: Buffer.from("k"), keysOnly: true }],
+    [["--end", "n"], { lt: Buffer.from("n") }],
+    [["--end", ""], { lt: undefined }],
     [["--key", "k"], { key: Buffer.from("k"), keysOnly: false }],
     [
       ["--start", "a", "--from", '[{"shard":1,"revision":7}]'],
-      { start: Buffer.from("a"), from: [{ shard: 1, revision: 7 }] },
+      { gte: Buffer.from("a"), from: [{ shard: 1, revision: 7 }] },
     ],
   ])("%j is passed on in the request", async (words, options) => {
     const watch = await watching(words);

@@ -79,24 +79,27 @@ test("an encrypted cluster changes its index mode node by node, and each node re
     }
   }));
 
-test("the compaction and filter settings reach the stores of both kinds of keyspace", () =>
-  withNodes(async (nodes) => {
-    const tuning = {
-      indexCompactionStrategy: "levelled",
-      indexLevelGrowth: 3,
-      indexMaxLevels: 2,
-      indexFalsePositiveRate: 0.01,
-    } as const;
-    const open = vi.spyOn(Bitcask, "open");
-    const node = await nodes.start({ shards: 1, index: "disk", ...tuning });
-    await fill(node);
-    await expectAllKeys(node);
-    for (const part of ["shards", "quorum"])
-      expect(open).toHaveBeenCalledWith(
-        expect.stringContaining(part),
-        expect.objectContaining(tuning),
-      );
-  }));
+test.each([{ indexFalsePositiveRate: 0.01 }, { indexFilterBits: 32 }])(
+  "the compaction settings and %o reach the stores of both kinds of keyspace",
+  (filter) =>
+    withNodes(async (nodes) => {
+      const tuning = {
+        indexCompactionStrategy: "levelled",
+        indexLevelGrowth: 3,
+        indexMaxLevels: 2,
+        ...filter,
+      } as const;
+      const open = vi.spyOn(Bitcask, "open");
+      const node = await nodes.start({ shards: 1, index: "disk", ...tuning });
+      await fill(node);
+      await expectAllKeys(node);
+      for (const part of ["shards", "quorum"])
+        expect(open).toHaveBeenCalledWith(
+          expect.stringContaining(part),
+          expect.objectContaining(tuning),
+        );
+    }),
+);
 
 test("a lone node rebuilds damaged indexes while it runs, and no command sees an absent key", () =>
   withNodes(async (nodes) => {

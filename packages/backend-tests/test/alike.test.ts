@@ -149,6 +149,12 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
     expect((await db.txn({ then, otherwise: undefined })).succeeded).toBe(true);
   });
 
+  test.each(["start", "end"])("a watch refuses %s, instead of covering all keys", async (name) => {
+    const db = (await open())();
+    const first = async () => db.watch({ [name]: "k" }).next();
+    await expect(first()).rejects.toThrow(`watch() has no option "${name}"`);
+  });
+
   test("a read may have its key or bound overwritten as soon as it has returned", async () => {
     const db = (await open())();
     await db.putMany(Object.entries({ a: 1, b: 2 }));

@@ -144,7 +144,7 @@ describe("a watch's output", () => {
     const people = client.keyspace("people");
     const watches = [
       people.watch({ key: "k", progressIntervalMs: 700 }),
-      people.watch({ prefix: "p", end: "q", keysOnly: true }),
+      people.watch({ prefix: "p", lt: "q", keysOnly: true }),
     ];
     for (const watch of watches) {
       watch.next().catch(() => undefined);

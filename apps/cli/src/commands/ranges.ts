@@ -169,10 +169,11 @@ async function watch(context: CommandContext, text: string | undefined, flags: W
     throw new UsageError("give --key, or a prefix and bounds, not both");
   }
   if (flags.positions && !print.isJson) throw new UsageError("--positions needs --json");
+  const { prefix = "", start: gte, end } = range;
+  // An empty --end is no bound, whereas an empty `lt` leaves no key.
+  const lt = end?.length === 0 ? undefined : end;
   const options = {
-    ...(flags.key === undefined
-      ? { ...range, prefix: range.prefix ?? "" }
-      : { key: toKey(flags.key, context) }),
+    ...(flags.key === undefined ? { prefix, gte, lt } : { key: toKey(flags.key, context) }),
     from: flags.from,
     signal: call.signal,
   };

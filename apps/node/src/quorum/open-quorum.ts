@@ -1,5 +1,6 @@
 /** Opens the quorum store, its replication and its repair. */
 
+import type { BitcaskEvent } from "@titan/bitcask";
 import { toKvError } from "../model/kv/engine-failure.js";
 import { KvError } from "../model/kv/kv-error.js";
 import { type Logger, loggerOf } from "../model/logger.js";
@@ -125,8 +126,9 @@ function engineOpener(
     const store = {
       ...shard.store,
       onOpenProgress: progressLogger(clock, logger, { store: "quorum" }),
-      onIndexDamage(error: unknown) {
-        report("the index of the quorum store is damaged and is being rebuilt", error);
+      onEvent(event: BitcaskEvent) {
+        if (event.type !== "index-damaged") return;
+        report("the index of the quorum store is damaged and is being rebuilt", event.error);
         reopen();
       },
     };

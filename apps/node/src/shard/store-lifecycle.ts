@@ -83,7 +83,9 @@ export class StoreLifecycle {
       ...storeOptions(deps.options, deps.ports),
       // Fail the Raft group, so that the node reopens it and the index is rebuilt. The timer defers
       // that until the store call that found the damage has returned.
-      onIndexDamage: (error) => {
+      onEvent: (event) => {
+        if (event.type !== "index-damaged") return;
+        const { error } = event;
         if (this.#opened === undefined) this.#earlyDamage = error;
         else deps.ports.clock.schedule(0, () => this.#failGroup?.(error));
       },

@@ -37,7 +37,7 @@ describe.each(releasesWith("degraded"))("of release $version", ({ commit }) => {
       await expect.poll(reported).toBe("shards/0.divergent, shards/0.divergent.2");
       for (const [directory, text] of Object.entries(kept)) {
         const path = await firstStoreOf(nodes.dataDir("n3"), directory);
-        await using store = await Bitcask.openReadOnly(path);
+        await using store = await Bitcask.open(path, { readOnly: true });
         const values = await Array.fromAsync(store.values());
         expect(values.filter((value) => Buffer.from(value).includes(text))).toHaveLength(1);
       }

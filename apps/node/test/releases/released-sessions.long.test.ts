@@ -21,7 +21,7 @@ type Sessions = Recording & Record<(typeof NAMES)[number], { id: string; answers
 const idOf = ({ id }: { id: string }) => Buffer.from(id, "hex");
 
 async function expectRecords(dataDir: string, recorded: Sessions): Promise<void> {
-  await using store = await Bitcask.openReadOnly(await firstStoreOf(dataDir, 0));
+  await using store = await Bitcask.open(await firstStoreOf(dataDir, 0), { readOnly: true });
   for (const name of NAMES) {
     const id = idOf(recorded[name]);
     for (const key of [namedSessionKey(id), largeAnswerKey(id, 2)])

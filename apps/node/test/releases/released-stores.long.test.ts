@@ -74,7 +74,7 @@ describe.each(releasesWith("stores"))("of release $version", ({ commit, version 
       for (const file of readdirSync(directory))
         if (file.endsWith(".hint")) rmSync(join(directory, file));
       {
-        await using db = await Bitcask.openReadOnly(directory, optionsOf(name));
+        await using db = await Bitcask.open(directory, { ...optionsOf(name), readOnly: true });
         expect(db.stats().open).toMatchObject({ ignoredHints: [], recordsScanned: 0 });
       }
       await expectEntries(directory, recording.counts[name]!, optionsOf(name));
@@ -90,7 +90,7 @@ describe.each(releasesWith("aged"))(
 
     /** The size of the data files, divided by its bound. */
     async function shareOfBound(directory: string): Promise<number> {
-      await using db = await Bitcask.openReadOnly(directory);
+      await using db = await Bitcask.open(directory, { readOnly: true });
       const { liveBytes, deadBytes } = db.stats();
       return (liveBytes + deadBytes) / (2 * liveBytes + 4 * dataFileMaxBytes);
     }

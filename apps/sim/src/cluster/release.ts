@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import type { BitcaskPorts, Clock } from "@titan/bitcask";
+import type { BitcaskObserver, BitcaskPorts, Clock } from "@titan/bitcask";
 import { PREFETCH } from "@titan/bitcask/internal";
 import type { RunningNode } from "@titan/node";
 import type { HostObserver } from "@titan/raft";
@@ -87,21 +87,24 @@ function watchIndexes({ Bitcask }: Release): void {
   const openStore = Bitcask.open.bind(Bitcask);
   Bitcask.open = (async (
     path: string,
-    options: { index?: "disk"; ports: BitcaskPorts; onIndexDamage?: (error: Error) => void },
+    options: { index?: "disk"; ports: BitcaskPorts; onEvent?: BitcaskObserver },
   ) => {
     if (options.index !== "disk") return openStore(path, options);
     const node = currentNode();
     const { cluster } = node;
-    const onIndexDamage = (error: Error): void => {
-      cluster.count("damaged indexes detected");
-      // The rebuild would hide a bug that damages the index.
-      if (!node.hadDiskErrors) cluster.world.fail("stores intact", `${node.id}: ${error.message}`);
-      options.onIndexDamage?.(error);
+    const onEvent: BitcaskObserver = (event) => {
+      if (event.type === "index-damaged") {
+        cluster.count("damaged indexes detected");
+        // The rebuild would hide a bug that damages the index.
+        if (!node.hadDiskErrors)
+          cluster.world.fail("stores intact", `${node.id}: ${event.error.message}`);
+      }
+      options.onEvent?.(event);
     };
     cluster.count("disk indexes opened");
     const { ports } = options;
     const clock = node.machine.random.chance(0.5) ? withSlowReads(ports.clock) : ports.clock;
-    const store = await openStore(path, { ...options, onIndexDamage, ports: { ...ports, clock } });
+    const store = await openStore(path, { ...options, onEvent, ports: { ...ports, clock } });
     // A run's few keys are nearly always cached, so callers would seldom wait without these delays.
     const { random } = node.machine;
     const prefetch = store[PREFETCH].bind(store);

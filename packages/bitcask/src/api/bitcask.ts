@@ -121,10 +121,6 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   static open = ((directory: string, options?: BitcaskOptions & ViewOptions) =>
     Bitcask.#open(directory, options)) as OpenBitcask;
 
-  /** @deprecated Use `Bitcask.open(directory, { readOnly: true })`. */
-  static openReadOnly = ((directory: string, options?: BitcaskOptions) =>
-    Bitcask.open(directory, { ...options, readOnly: true })) as OpenBitcask;
-
   static async #open(
     directory: string,
     options: BitcaskOptions & ViewOptions = {},

@@ -25,7 +25,7 @@ export interface Embedded {
 
 export type OpenBitcask = OpenStore<Embedded, BitcaskOptions, Bitcask>;
 
-/** The signatures of `Bitcask.open`, `Bitcask.openReadOnly` and `openShared`. */
+/** The signatures of `Bitcask.open` and `openShared`. */
 export interface OpenStore<Family extends StoreFamily, Options, Bytes> {
   /** Opens a store of bytes. */
   (

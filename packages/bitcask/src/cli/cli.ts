@@ -98,10 +98,10 @@ const COMMANDS: Readonly<Record<string, Command>> = {
 
   async repair(line, ports) {
     const encryption = await readKeys(line.keyFiles, ports);
-    const { indexMemoryBytes } = line;
+    const { indexMemory } = line;
     const report = await repair(directoryOf(line), {
       encryption,
-      indexMemoryBytes,
+      indexMemory,
       ports: forGroup(ports.store),
     });
     await print(line, ports, report, describeRepair(report));
@@ -173,8 +173,8 @@ const COMMANDS: Readonly<Record<string, Command>> = {
       if (!isShared(error, line, ports)) throw error;
       // The process that serves the store must not write to a path that another process chooses, so
       // this process copies the files itself.
-      const { index, indexMemoryBytes } = line;
-      const options = { index, indexMemoryBytes, encryption: await readKeys(line.keyFiles, ports) };
+      const { index, indexMemory } = line;
+      const options = { index, indexMemory, encryption: await readKeys(line.keyFiles, ports) };
       const { files, bytes } = await withStore(source, ports, "read", (db) =>
         restore(db.backup(), target, options),
       );
@@ -201,10 +201,10 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   async restore(line, ports) {
     const [file = "-", directory = ""] = line.arguments;
     const source = file === "-" ? ports.stdin : ports.openInput(file);
-    const { index, indexMemoryBytes } = line;
+    const { index, indexMemory } = line;
     const report = await restore(source, directory, {
       index,
-      indexMemoryBytes,
+      indexMemory,
       ports: ports.store,
     });
     warn(report.warnings ?? [], ports);
@@ -301,7 +301,7 @@ async function storeOptions(line: CommandLine, ports: CliPorts): Promise<Bitcask
     encryption: await readKeys(line.keyFiles, ports),
     ports: forGroup(ports.store),
     index: line.index,
-    indexMemoryBytes: line.indexMemoryBytes,
+    indexMemory: line.indexMemory,
     onOpenProgress: ({ loadedBytes, totalBytes }) =>
       showStatus?.(`indexing: ${Math.floor((100 * loadedBytes) / totalBytes)}%`),
   };

@@ -3,7 +3,7 @@ import { type ParseArgsConfig, parseArgs } from "node:util";
 import { IMPORT_FORMATS, type ImportOptions } from "@titan/kv-common/import";
 import { resolveImportOptions } from "@titan/kv-common/import-reader";
 import { parseQuantity, reasonOf, SIZE_UNITS } from "@titan/platform";
-import { MIN_INDEX_MEMORY_BYTES } from "../model/index-memory.js";
+import { IndexMemory, MIN_INDEX_MEMORY_BYTES } from "../model/index-memory.js";
 
 export const HELP: string = `Usage: bitcask <command> <directory> [arguments] [--json]
 
@@ -75,7 +75,7 @@ export interface CommandLine {
   readonly mayCreate: boolean;
   readonly mergesAll: boolean;
   readonly index: "memory" | "disk" | undefined;
-  readonly indexMemoryBytes: number | undefined;
+  readonly indexMemory: IndexMemory | undefined;
   readonly keyFiles: readonly string[];
   readonly isDryRun: boolean;
   readonly input: ImportOptions;
@@ -161,7 +161,7 @@ export function parseCommandLine(argv: readonly string[]): CommandLine {
     mayCreate: values.create === true,
     mergesAll: values.all === true,
     index: choice("index", values.index, ["memory", "disk"]),
-    indexMemoryBytes: indexMemory(values["index-memory"]),
+    indexMemory: indexMemory(values["index-memory"]),
     keyFiles: values["key-file"] ?? [],
     isDryRun: values["dry-run"] === true,
     input: importOptions(parsed),
@@ -258,10 +258,10 @@ function count(option: string, text: string, lowest: number, highest: number): n
   throw new UsageError(`--${option} must be an integer of at least ${lowest}: ${text}`);
 }
 
-function indexMemory(text: string | undefined): number | undefined {
+function indexMemory(text: string | undefined): IndexMemory | undefined {
   if (text === undefined) return undefined;
   const bytes = Math.floor(parseQuantity(text, SIZE_UNITS));
-  if (bytes >= MIN_INDEX_MEMORY_BYTES) return bytes;
+  if (bytes >= MIN_INDEX_MEMORY_BYTES) return new IndexMemory(bytes);
   const minimum = `${MIN_INDEX_MEMORY_BYTES / 2 ** 20}MiB`;
   throw new UsageError(
     `--index-memory must be a size of at least ${minimum}, in bytes, KiB, MiB or GiB: ${text}`,

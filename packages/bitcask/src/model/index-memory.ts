@@ -8,7 +8,7 @@ export class IndexMemory {
 
   /** @throws RangeError below {@link MIN_INDEX_MEMORY_BYTES} */
   constructor(maxBytes: number) {
-    this.#maxBytes = checkIndexMemory(maxBytes, "the index memory");
+    this.#maxBytes = checkIndexMemory(maxBytes);
   }
 
   get maxBytes(): number {
@@ -25,13 +25,13 @@ export class IndexMemory {
    * @throws RangeError below {@link MIN_INDEX_MEMORY_BYTES}
    */
   resize(maxBytes: number): void {
-    this.#maxBytes = checkIndexMemory(maxBytes, "the index memory");
+    this.#maxBytes = checkIndexMemory(maxBytes);
     this.pool?.rebalance();
   }
 }
 
-export function checkIndexMemory(bytes: number, name: string): number {
+function checkIndexMemory(bytes: number): number {
   if (Number.isSafeInteger(bytes) && bytes >= MIN_INDEX_MEMORY_BYTES) return bytes;
   const minimum = `${MIN_INDEX_MEMORY_BYTES} bytes (4 MiB)`;
-  throw new RangeError(`${name} must be an integer of at least ${minimum}: ${bytes}`);
+  throw new RangeError(`the index memory must be an integer of at least ${minimum}: ${bytes}`);
 }

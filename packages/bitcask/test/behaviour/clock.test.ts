@@ -104,7 +104,7 @@ test("copies of a store whose time differs from the clock's keep their expiries"
   await restore(stream, "/data/restored", { ports });
   fixture.clock.advance(HOUR - 1000);
   for (const directory of [DIRECTORY, "/data/copy"]) {
-    const copy = await Bitcask.openReadOnly(directory, { ports });
+    const copy = await Bitcask.open(directory, { ports, readOnly: true });
     expect(copy.getEntrySync("login")?.expiresAtMs).toBe(fixture.clock.wallMs() + 1000);
     await copy.close();
   }
@@ -119,7 +119,7 @@ test("copies of a store whose time was stuck have all its keys, before and after
   const { fileSystem, clock } = new StoreFixture();
   const ports = { fileSystem, clock };
   const frozen = join(import.meta.dirname, "../golden/v1-frozen");
-  const fresh = await Bitcask.openReadOnly(frozen, { ports: { clock } });
+  const fresh = await Bitcask.open(frozen, { ports: { clock }, readOnly: true });
   const streams = [await collect(fresh.backup())];
   await fresh.close();
   await restore(streams[0] ?? [], DIRECTORY, { ports });
@@ -127,7 +127,7 @@ test("copies of a store whose time was stuck have all its keys, before and after
   await healed.checkpoint("/data/copy");
   streams.push(await collect(healed.backup()));
   await healed.close();
-  const reading = await Bitcask.openReadOnly(DIRECTORY, { ports });
+  const reading = await Bitcask.open(DIRECTORY, { ports, readOnly: true });
   streams.push(await collect(reading.backup()));
   await reading.close();
   const copies = ["/data/copy"];

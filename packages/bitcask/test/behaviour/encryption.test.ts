@@ -322,7 +322,7 @@ describe.each(INDEX_MODES)("maintenance of an encrypted store with a %s index", 
     await restore(stream, "/data/restored", { ports });
     const { Bitcask } = await import("../../src/index.js");
     for (const directory of [DIRECTORY, "/data/copy", "/data/restored"]) {
-      const reader = await Bitcask.openReadOnly(directory, { ...ONE, ports });
+      const reader = await Bitcask.open(directory, { ...ONE, ports, readOnly: true });
       expect(text(reader.getSync("secret-key-12"))).toBe("secret value 12");
       await reader.close();
     }

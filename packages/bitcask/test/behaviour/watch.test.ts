@@ -110,8 +110,8 @@ test.each<[Omit<WatchOptions, "keysOnly">, string]>([
   [{ key: "b" }, "b= "],
   [{ prefix: "b" }, "b= bb= "],
   [{ gt: "b", lte: "c" }, "bb= c= "],
-  [{ start: "bb", end: "" }, "bb= c= "],
-  [{ end: "b" }, "a= "],
+  [{ gte: "bb" }, "bb= c= "],
+  [{ lt: "b" }, "a= "],
   [{ gt: "c", lt: "a" }, ""],
 ])("a watch with %j reports only the matching keys", async (range, expected) => {
   const { raw, db } = await open();

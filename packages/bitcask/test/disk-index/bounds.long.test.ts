@@ -32,7 +32,11 @@ test("stores share one index memory budget, which can shrink while they are idle
 
 test("a burst of writes waits for flushes instead of overfilling the memtable", async () => {
   const fixture = new StoreFixture();
-  await using db = await fixture.open({ index: "disk", sync: "never", indexMemoryBytes: 4 * MIB });
+  await using db = await fixture.open({
+    index: "disk",
+    sync: "never",
+    indexMemory: new IndexMemory(4 * MIB),
+  });
   let peak = 0;
   fixture.fileSystem.onOperation = () => {
     peak = Math.max(peak, indexOf(db).memtableBytes);

@@ -114,13 +114,13 @@ test("while stats() is polled, writes keep the counts current", async () => {
 });
 
 test("no write is lost when background key counting finds the index damaged", async () => {
-  const onIndexDamage = vi.fn();
-  const { fixture, db } = await reopened({ onIndexDamage });
+  const events: string[] = [];
+  const { fixture, db } = await reopened({ onEvent: ({ type }) => events.push(type) });
   for (const name of runsOf(fixture)) fixture.fileSystem.flipBit(fixture.path(name), 20, 0);
   await overwrite(db, 10);
   fixture.clock.advance(500);
   await idle(fixture);
-  expect(onIndexDamage).toHaveBeenCalledOnce();
+  expect(events.filter((type) => type === "index-damaged")).toHaveLength(1);
   await db.close();
   await using again = await fixture.open(OPTIONS);
   expect(again.stats()).toMatchObject({ keys: 2000, open: { indexRebuilt: expect.any(String) } });

@@ -1,6 +1,6 @@
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import type { BitcaskEvent } from "../../src/index.js";
-import { IndexMemory } from "../../src/index.js";
+import { Bitcask, IndexMemory } from "../../src/index.js";
 import type { OpenProgress } from "../../src/model/stats.js";
 import { collect, StoreFixture, text } from "../behaviour/store-fixture.js";
 import { DISK, fill, idle, indexOf, keyOf, MIB, runsOf } from "./stores.js";
@@ -14,18 +14,26 @@ async function filled(options = {}, count = 2000): Promise<StoreFixture> {
 }
 
 test.each([
-  [{ indexMemoryBytes: 128 }, "at least 4194304 bytes"],
-  [{ indexMemoryBytes: Number.NaN }, "at least 4194304 bytes"],
-  [{ indexMemoryBytes: "64MB" }, "must be a number"],
   [{ index: "lsm" }, '"memory" or "disk"'],
   [{ indexMemory: 8 * MIB }, "pass new IndexMemory"],
-  [{ indexMemory: new IndexMemory(8 * MIB), indexMemoryBytes: 8 * MIB }, "cannot be combined"],
 ])(
   "the invalid index options %j are refused before anything is written",
   async (options: object, message) => {
     const fixture = new StoreFixture();
     await expect(fixture.open({ ...DISK, ...options })).rejects.toThrow(message);
     expect(fixture.names()).toEqual([]);
+  },
+);
+
+test.each([128, Number.NaN, "64MB"])("an index memory of %s is refused", (bytes) => {
+  expect(() => new IndexMemory(bytes as number)).toThrow("at least 4194304 bytes");
+});
+
+test.each([{ indexMemoryBytes: 8 * MIB }, { indexFilterBits: 11 }, { onIndexDamage: () => {} }])(
+  "%o is refused as an unknown option",
+  async (options: object) => {
+    const opening = Bitcask.open(":memory:", options);
+    await expect(opening).rejects.toThrow(`has no option "${Object.keys(options)[0]}"`);
   },
 );
 
@@ -66,9 +74,8 @@ test.each([
 test("a damaged block fails reads and writes of its keys until reopening rebuilds it", async () => {
   const fixture = await filled();
   for (const name of runsOf(fixture)) fixture.fileSystem.flipBit(fixture.path(name), 20, 1);
-  const onIndexDamage = vi.fn();
   const events: BitcaskEvent[] = [];
-  const db = await fixture.open({ onIndexDamage, onEvent: (event) => events.push(event) });
+  const db = await fixture.open({ onEvent: (event) => events.push(event) });
   const key = keyOf(0);
   const corrupt = { code: "BITCASK_CORRUPT" };
   const onDamage = () => undefined;
@@ -85,7 +92,6 @@ test("a damaged block fails reads and writes of its keys until reopening rebuild
   }
   await db.put("other", "1");
   await expect(db.merge({ all: true })).rejects.toMatchObject(corrupt);
-  expect(onIndexDamage).toHaveBeenCalledOnce();
   expect(events.filter(({ type }) => type === "index-damaged")).toMatchObject([{ error: corrupt }]);
   expect(indexOf(db).isDamaged).toBe(true);
   fixture.cutPower();
@@ -108,7 +114,7 @@ test("opening fails with advice if the keys exceed the memory limit", async () =
   const db = await fixture.open({ sync: "never" });
   for (let key = 0; key < 400; key++) await db.put(`${key}`.padEnd(40_000), "");
   await db.close();
-  const small = { index: "disk", indexMemoryBytes: 4 * MIB } as const;
+  const small = { index: "disk", indexMemory: new IndexMemory(4 * MIB) } as const;
   await expect(fixture.open({ maxKeydirBytes: 4 * MIB })).rejects.toThrow('index: "disk"');
   await expect(fixture.open({ ...small, readOnly: true })).rejects.toThrow("open it for writing");
   await using converted = await fixture.open(small);

@@ -7,7 +7,8 @@ import { type Bitcask, IndexMemory } from "../../src/index.js";
 import { StoreFixture, text } from "../behaviour/store-fixture.js";
 import { DISK, fill, idle, indexOf, keyOf, MIB, runsOf } from "./stores.js";
 
-const SMALL = { index: "disk", sync: "never", indexMemoryBytes: 4 * MIB } as const;
+const small = () =>
+  ({ index: "disk", sync: "never", indexMemory: new IndexMemory(4 * MIB) }) as const;
 
 function usedBytes(db: Bitcask): number {
   const { memtableBytes, cacheBytes } = indexOf(db);
@@ -18,7 +19,7 @@ test.each([{}, { encryption: { keyId: 1, key: new Uint8Array(32) } }])(
   "many scans of one memtable keep their snapshots in just two temporary index files: %#",
   async (options) => {
     const fixture = new StoreFixture();
-    await using db = await fixture.open({ ...SMALL, ...DISK, ...options });
+    await using db = await fixture.open({ ...small(), ...DISK, ...options });
     const model = new Map<string, string>();
     const readers = [];
     for (let step = 0; step < 200; step++) {
@@ -74,7 +75,7 @@ test("snapshots of stores that share an index memory budget stay open and within
 
 test("a burst of long keys stays within the index memory budget", async () => {
   const fixture = new StoreFixture();
-  await using db = await fixture.open(SMALL);
+  await using db = await fixture.open(small());
   const longKey = (key: number) => createHash("sha1").update(`${key}`).digest("hex").repeat(250);
   let peak = 0;
   fixture.fileSystem.onOperation = () => {
@@ -88,7 +89,7 @@ test("a burst of long keys stays within the index memory budget", async () => {
 
 test("the memtable of a large batch is flushed without waiting for another write", async () => {
   const fixture = new StoreFixture();
-  await using db = await fixture.open(SMALL);
+  await using db = await fixture.open(small());
   const keys = Array.from({ length: 2000 }, (_, key) => keyOf(key).padEnd(1000));
   await db.putMany(keys.map((key) => ({ key, value: "" })));
   await idle(fixture);

@@ -1,12 +1,13 @@
 import { expect, test } from "vitest";
-import type { BitcaskOptions } from "../../src/index.js";
+import { IndexMemory } from "../../src/index.js";
+import type { InternalOptions } from "../../src/model/options.js";
 import { StoreFixture } from "../behaviour/store-fixture.js";
 import { fill, idle, indexOf, keyOf, MIB } from "./stores.js";
 
 const SMALL = { index: "disk", sync: "never", indexMemtableBytes: 65_536 } as const;
 
 /** The statistics after 3,000 keys were written, and as many missing ones looked up. */
-async function measure(options: BitcaskOptions) {
+async function measure(options: InternalOptions) {
   const fixture = new StoreFixture();
   await using db = await fixture.open({ ...SMALL, ...options });
   await fill(db, 3_000);
@@ -28,7 +29,11 @@ test("the memtable size, the compaction threshold and the filter bits take effec
 
 test("a large memtable keeps to the budget, and the store opens with other settings", async () => {
   const fixture = new StoreFixture();
-  const options = { ...SMALL, indexMemoryBytes: 4 * MIB, indexMemtableBytes: 1024 * MIB };
+  const options = {
+    ...SMALL,
+    indexMemory: new IndexMemory(4 * MIB),
+    indexMemtableBytes: 1024 * MIB,
+  };
   const first = await fixture.open({ ...options, indexFilterBits: 32 });
   const keys = Array.from({ length: 3_000 }, (_, at) => keyOf(at).padEnd(1_000));
   for (let at = 0; at < keys.length; at += 100) {

@@ -171,7 +171,7 @@ describe("copies of a store with a disk index", () => {
   test("of an encrypted store are restored without the key, and indexed on opening", async () => {
     const { ports } = portsOver(await sampleStore({ ...TINY_DISK, ...FORMS.encrypted }));
     const options = { ...FORMS.encrypted, ports };
-    await using db = await Bitcask.openReadOnly(DIRECTORY, options);
+    await using db = await Bitcask.open(DIRECTORY, { ...options, readOnly: true });
     const { warnings } = await restore(db.backup(), "/restored", { ports });
     expect(warnings).toEqual([expect.stringContaining("next opened for writing")]);
     expect(await verify("/restored", options)).toMatchObject({ ok: true, index: "missing" });

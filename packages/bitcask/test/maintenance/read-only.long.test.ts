@@ -13,7 +13,7 @@ describe("a store open for reading only", () => {
     fileSystem.onOperation = (operation) => {
       if (isChange(operation)) changes += 1;
     };
-    const reader = await Bitcask.openReadOnly(DIRECTORY, { ports });
+    const reader = await Bitcask.open(DIRECTORY, { ports, readOnly: true });
     const again = await Bitcask.open(DIRECTORY, { ports, readOnly: true });
     expect(await contentsOf(reader)).toEqual(await read(disk));
     expect(await contentsOf(again)).toEqual(await read(disk));
@@ -26,7 +26,7 @@ describe("a store open for reading only", () => {
 
   test("refuses every write with a typed error", async () => {
     const { ports } = portsOver(await sampleStore());
-    const db = await Bitcask.openReadOnly(DIRECTORY, { ports });
+    const db = await Bitcask.open(DIRECTORY, { ports, readOnly: true });
     const writes = [
       () => db.put("a", "b"),
       () => db.delete("last"),
@@ -49,7 +49,7 @@ describe("a store open for reading only", () => {
     const writer = await Bitcask.open(DIRECTORY, { ...SAMPLE_OPTIONS, ports });
     await writer.put("unsynced", "seen all the same", { sync: "never" });
     const expected = await contentsOf(writer);
-    const reader = await Bitcask.openReadOnly(DIRECTORY, { ports });
+    const reader = await Bitcask.open(DIRECTORY, { ports, readOnly: true });
     expect(await contentsOf(reader)).toEqual(expected);
     for (let n = 0; n < 60; n += 1) await writer.put(`key-${n % 20}`, `later ${"x".repeat(60)}`);
     await writer.delete("last");
@@ -91,7 +91,7 @@ describe("a store open for reading only", () => {
       await yieldToEventLoop();
       let reader: Bitcask;
       try {
-        reader = await Bitcask.openReadOnly(DIRECTORY, { ports });
+        reader = await Bitcask.open(DIRECTORY, { ports, readOnly: true });
       } catch (error) {
         throw new Error(`round ${rounds}`, { cause: error });
       }
@@ -124,7 +124,7 @@ describe("a store open for reading only", () => {
     await handle.truncate(size);
     await handle.close();
     const machine = portsOver(torn.snapshot());
-    const reader = await Bitcask.openReadOnly(DIRECTORY, { ports: machine.ports });
+    const reader = await Bitcask.open(DIRECTORY, { ports: machine.ports, readOnly: true });
     expect(reader.has("last")).toBe(true);
     expect(reader.has("torn")).toBe(false);
     await reader.close();
@@ -133,7 +133,7 @@ describe("a store open for reading only", () => {
 
   test("fails with BITCASK_NOT_FOUND if the store does not exist", async () => {
     const { ports, fileSystem } = portsOver(new MemoryDisk());
-    await expect(Bitcask.openReadOnly("/none", { ports })).rejects.toMatchObject({
+    await expect(Bitcask.open("/none", { ports, readOnly: true })).rejects.toMatchObject({
       code: "BITCASK_NOT_FOUND",
     });
     expect(await fileSystem.stat("/none")).toBeUndefined();

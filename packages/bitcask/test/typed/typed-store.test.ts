@@ -72,7 +72,7 @@ test("closing a view has no effect, and closing the store invalidates its views"
   await view.put("a", "1");
   await db.close();
   await expect(view.get("a")).rejects.toMatchObject({ code: "BITCASK_CLOSED" });
-  await using reader = await Bitcask.openReadOnly("/db", options);
+  await using reader = await Bitcask.open("/db", { ...options, readOnly: true });
   expect(reader.getSync("a")).toBe("1");
 });
 

@@ -55,7 +55,7 @@ export function keyFromBytes(bytes: Uint8Array, option: KeysOption): Key {
   }
 }
 
-/** `scan` and `watch` also take the contract's own bounds. An empty `end` is no bound. */
+/** `scan` also takes the contract's own bounds. An empty `end` is no bound. */
 interface HalfOpenBounds {
   readonly start?: Key | undefined;
   readonly end?: Key | undefined;

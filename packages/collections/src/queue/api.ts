@@ -284,9 +284,3 @@ export interface Queue<T = unknown, W = T> {
   /** Lists the schedules, in the order of their keys. */
   schedules(options?: ListOptions): AsyncIterableIterator<Schedule<T>>;
 }
-
-/** @deprecated Use {@link Queue}. */
-export type JobQueue<T = unknown, W = T> = Queue<T, W>;
-
-/** @deprecated Use {@link Queue}. */
-export type StoredQueue<T = unknown, W = T> = Queue<T, W>;

@@ -4,7 +4,6 @@ export type {
   JobContext,
   JobHandler,
   JobListOptions,
-  JobQueue,
   JobState,
   ListOptions,
   Queue,
@@ -16,7 +15,6 @@ export type {
   RetryOptions,
   Schedule,
   ScheduleOptions,
-  StoredQueue,
   WorkOptions,
 } from "./api.js";
 export { openQueue } from "./open-queue.js";

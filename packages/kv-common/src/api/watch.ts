@@ -6,10 +6,6 @@ import type { CallOptions, Key, RangeBounds, StoredEntry } from "./requests.js";
 export interface WatchOptions<Failure = Error> extends RangeBounds, CallOptions {
   /** Watches only this key. It cannot be `undefined`, or be combined with a prefix or bound. */
   readonly key?: Key | undefined;
-  /** @deprecated Use `gte`. */
-  readonly start?: Key | undefined;
-  /** @deprecated Use `lt`, and leave it out where `end` was empty. */
-  readonly end?: Key | undefined;
   /** Resumes after an earlier watch's position. Only a cluster keeps a history. @default now */
   readonly from?: WatchPosition | undefined;
   /**

@@ -41,8 +41,6 @@ export const KEY_WATCH_OPTIONS = {
 } as const;
 export const WATCH_OPTIONS: OptionNames<WatchOptions> = {
   ...BOUNDS,
-  start: true,
-  end: true,
   keysOnly: true,
   ...KEY_WATCH_OPTIONS,
 };
@@ -99,7 +97,7 @@ export function checkPositive(value: number | undefined, name: string): void {
   throw new RangeError(`${name} must be a positive integer: ${value}`);
 }
 
-/** `start` and `end` are the bounds of a watch, which a deletion refuses if they have a value. */
+/** `start` and `end` are the bounds of a scan, which a deletion refuses if they have a value. */
 const BOUND_NAMES = [...Object.keys(BOUNDS), "start", "end"];
 
 /**

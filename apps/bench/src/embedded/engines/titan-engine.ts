@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Bitcask } from "@titan/bitcask";
+import type * as bitcask from "@titan/bitcask";
 import { transferIn } from "../../bank.js";
 import { importFrom } from "../../checkout.js";
 import { countRows, type Engine, type EngineSettings } from "./engine.js";
@@ -9,16 +9,16 @@ export async function importTitan(checkout: string) {
   const library = await importFrom(checkout, "packages/bitcask/dist/index.js");
   const options = readFileSync(join(checkout, "packages/bitcask/src/model/options.ts"), "utf8");
   const hasPoolOption = options.includes("pooledBuffers");
-  return (settings: EngineSettings) => openTitan(library.Bitcask, settings, hasPoolOption);
+  return (settings: EngineSettings) => openTitan(library, settings, hasPoolOption);
 }
 
 /** @param hasPoolOption false for 0.8.0 and earlier releases, which always pool their buffers */
 async function openTitan(
-  library: typeof Bitcask,
+  library: typeof bitcask,
   settings: EngineSettings,
   hasPoolOption: boolean,
 ): Promise<Engine> {
-  const store = await library.open(settings.directory, {
+  const store = await library.Bitcask.open(settings.directory, {
     sync: settings.isDurable ? "always" : "never",
     // A merge in the background would disturb the measurements.
     autoMerge: false,
@@ -28,7 +28,7 @@ async function openTitan(
     ...(hasPoolOption && settings.readsWithDefaults !== true && { pooledBuffers: true }),
     ...(settings.memoryBytes !== undefined && {
       index: "disk",
-      indexMemoryBytes: settings.memoryBytes,
+      indexMemory: new library.IndexMemory(settings.memoryBytes),
     }),
   });
   return {

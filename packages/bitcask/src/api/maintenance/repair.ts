@@ -27,7 +27,7 @@ import {
 import { withoutBadBlocks } from "../../files/unreadable-blocks.js";
 import { BitcaskError, isBitcaskError } from "../../model/errors.js";
 import { Health } from "../../model/health.js";
-import type { ResolvedOptions } from "../../model/options.js";
+import type { BitcaskOptions, ResolvedOptions } from "../../model/options.js";
 import { linkOrCopy } from "../../model/system/file-system-limits.js";
 import { readFailure } from "../../model/system/io-errors.js";
 import { buildIndex } from "./build-index.js";
@@ -38,7 +38,7 @@ import { toReport, type VerifyOptions, type VerifyReport } from "./verify.js";
 
 export interface RepairOptions extends VerifyOptions {
   /** Memory for rebuilding a disk index, as for opening a store. */
-  readonly indexMemoryBytes?: number | undefined;
+  readonly indexMemory?: BitcaskOptions["indexMemory"];
 }
 
 /** `keysInDoubt` is present if records were or may have been lost. If it could not be made, a warning says why. */

@@ -35,7 +35,7 @@ export interface RestoreOptions {
   /** The index of the restored store. @default that of the store that was backed up */
   readonly index?: BitcaskOptions["index"];
   /** Memory for building a disk index, as for opening a store. */
-  readonly indexMemoryBytes?: number | undefined;
+  readonly indexMemory?: BitcaskOptions["indexMemory"];
   /** Only needed to build the disk index of an encrypted store. */
   readonly encryption?: BitcaskOptions["encryption"];
   /** @default the real ones */

@@ -45,14 +45,10 @@ export function toWatchSettings(options: WatchOptions, maxKeyBytes: number): Wat
 }
 
 function spanOf(options: WatchOptions, maxKeyBytes: number): TextSpan {
-  const { key, prefix, gt, gte, lt, lte, start, end } = options;
-  if (key === undefined) {
-    const a = toTextRange({ prefix, gt, gte, lt, lte });
-    const b = toTextRange({ gte: start, lt: end?.length === 0 ? undefined : end });
-    return { from: a.from > b.from ? a.from : b.from, to: a.to < b.to ? a.to : b.to };
-  }
-  if ([prefix, gt, gte, lt, lte, start, end].some((bound) => bound !== undefined)) {
-    throw new TypeError("key cannot be combined with prefix, start, end, gt, gte, lt or lte");
+  const { key, prefix, gt, gte, lt, lte } = options;
+  if (key === undefined) return toTextRange({ prefix, gt, gte, lt, lte });
+  if ([prefix, gt, gte, lt, lte].some((bound) => bound !== undefined)) {
+    throw new TypeError("key cannot be combined with prefix, gt, gte, lt or lte");
   }
   const from = toKeyText(keyBytes(key, maxKeyBytes));
   return { from, to: `${from}\0` };

@@ -210,7 +210,6 @@ export class IndexFlusher implements Flusher {
 
   onDamage(error: BitcaskError): void {
     void this.#discardState();
-    this.#parts.options.onIndexDamage(error);
     this.#parts.options.onEvent?.({ type: "index-damaged", error });
   }
 

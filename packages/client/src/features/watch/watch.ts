@@ -315,10 +315,10 @@ export function watchBounds(
 }
 
 function rangeOf(options: WatchOptions): WatchRequest["range"] {
-  const { key, prefix, start, end, gt, gte, lt, lte } = options;
+  const { key, prefix, gt, gte, lt, lte } = options;
   if (key === undefined) return toKeyRange(options) ?? NO_KEYS;
-  if ([prefix, start, end, gt, gte, lt, lte].some((bound) => bound !== undefined)) {
-    throw new TypeError("key cannot be combined with prefix, start, end, gt, gte, lt or lte");
+  if ([prefix, gt, gte, lt, lte].some((bound) => bound !== undefined)) {
+    throw new TypeError("key cannot be combined with prefix, gt, gte, lt or lte");
   }
   const only = keyToBytes(key);
   return { prefix: NO_BYTES, start: only, end: keyAfter(only) };

@@ -5,7 +5,7 @@
 /** The sizes of blocks, runs and levels. Readers do not depend on them. */
 import { TAG_BYTES } from "../../../files/format/record-format.js";
 import { PAGE_BYTES, type RunInfo, type RunLayout } from "../../../files/format/run-format.js";
-import type { BitcaskOptions } from "../../../model/options.js";
+import type { InternalOptions } from "../../../model/options.js";
 import { filterBitsFor } from "./bloom-filter.js";
 
 export interface RunSizes {
@@ -43,7 +43,7 @@ export interface RunSizes {
 export function runSizes(
   memtableEntries: number,
   budgetEntries = memtableEntries,
-  tuning: BitcaskOptions = {},
+  tuning: InternalOptions = {},
 ): RunSizes {
   const { indexCompactionStrategy: strategy, indexFalsePositiveRate: rate } = tuning;
   const { indexFilterBits = 11, indexCompactionThreshold = 4, indexMaxLevels = Infinity } = tuning;
