@@ -23,14 +23,13 @@ test("the accepted versions in docs/formats are current (`npm run docs` updates 
   await expect(formatsPage()).toMatchFileSnapshot("../docs/formats/README.md");
 });
 
-test("docs/reference/api.md lists exactly the options of Bitcask.open that are not deprecated", () => {
+test("docs/reference/api.md lists exactly the options of Bitcask.open", () => {
   const read = (path: string) => readFileSync(new URL(`../${path}`, import.meta.url), "utf8");
   const source = read("packages/bitcask/src/model/options.ts");
   const declaration = /^export interface BitcaskOptions .*?^}/ms.exec(source)?.[0] ?? "";
   const common = read("packages/kv-common/src/api/transaction.ts");
   const inherited = /^export interface SchedulingOptions .*?^}/ms.exec(common)?.[0] ?? "";
-  const current = (declaration + inherited).replaceAll(/@deprecated [^/]*\/\n.*/g, "");
-  const declared = current.match(/(?<=^ {2}readonly )\w+/gm) ?? [];
+  const declared = (declaration + inherited).match(/(?<=^ {2}readonly )\w+/gm) ?? [];
   const section = /^### Store options$.*?^#/ms.exec(read("docs/reference/api.md"))?.[0] ?? "";
   const firstColumn = section.match(/^\| `[^|]+/gm) ?? [];
   const listed = firstColumn.join("").match(/\w+/g) ?? [];
