@@ -4,7 +4,8 @@
 export { Bitcask } from "@titan/bitcask";
 export { isClientError, TitanClient } from "@titan/client";
 export * as backups from "@titan/client/backup";
-export { live, openCollection } from "@titan/collections";
+export * as collections from "@titan/collections";
+export { openCollection } from "@titan/collections";
 export { openQueue } from "@titan/collections/queue";
 export { startNode } from "@titan/node";
 export { RaftHost } from "@titan/raft";

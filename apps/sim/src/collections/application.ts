@@ -229,7 +229,7 @@ export class Application {
         this.#cluster.count("collections: runs of live functions checked");
         return answers.join(", ");
       };
-      const { live } = this.#cluster.libraries;
+      const { live } = this.#cluster.libraries.collections;
       return {
         follow: (signal: AbortSignal) => live(sdk, run, { signal }),
         read: async () => (await readAll()).join(", "),
