@@ -48,9 +48,11 @@ function numbersOf([file, ...names]: readonly [string, ...string[]]): number[] {
 
 /** A map without a feature level has level 0. */
 function featureLevels(): number[] {
-  const source = readFileSync(join(ROOT, NODE, "model/map/feature-level.ts"), "utf8");
+  const file = `${NODE}/model/map/feature-level.ts`;
+  const source = readFileSync(join(ROOT, file), "utf8");
   const levels = /const FEATURE_LEVELS = \{$(.*?)^\}/ms.exec(source)?.[1] ?? "";
-  return [0, ...Array.from(levels.matchAll(/^ +\w+: (\d+),$/gm), ([, level]) => Number(level))];
+  const named = Array.from(levels.matchAll(/^ +\w+: (\d+),$/gm), ([, level]) => Number(level));
+  return [0, ...named, ...numbersOf([file, "LOWEST_LEVEL"])];
 }
 
 export function formatsPage(): string {

@@ -68,7 +68,7 @@ async function write(client: TitanClient, { prepared }: RecordedCluster, expecte
   expected["carts"] = { ...expected["carts"], "cart-1": "written today" };
 }
 
-/** Only a cluster that the last release can still run stays at its level while it is paused. */
+/** A cluster below the lowest level rises even while it is paused. Any other stays at its level. */
 async function expectLevel(running: RunningNode[], { level }: RecordedCluster): Promise<void> {
   const levels = () => running.map((node) => partsOf(node).cluster.map.current.featureLevel);
   const expected = level < LOWEST_LEVEL ? FEATURE_LEVEL : level;

@@ -36,7 +36,7 @@ export const CLIENT_ERROR_CODES = Object.freeze([
   "CLIENT_COMPACTED",
   /** The server or a proxy denied access. Check the credentials. */
   "CLIENT_PERMISSION_DENIED",
-  /** The server does not support the call. Upgrade it. */
+  /** The server does not support the call. Upgrade it to 0.9.0 or later, at feature level 12. */
   "CLIENT_UNIMPLEMENTED",
   /** A stored record is corrupt; `metadata` has the file and offset. Restore or repair it. */
   "CLIENT_DATA_LOSS",
