@@ -2,6 +2,13 @@
 
 import { DURATION_UNITS, parseQuantity } from "@titan/platform";
 import { UsageError } from "../errors.js";
+import { DAY_MS } from "../quantities.js";
+
+export interface Zone {
+  readonly name: string;
+  /** How far the local time is ahead of UTC at an instant. */
+  offsetMs(atMs: number): number;
+}
 
 /** Neither field is set for `latest`. */
 export interface Moment {
@@ -11,6 +18,7 @@ export interface Moment {
   readonly assumption?: string;
 }
 
+const MINUTE_MS = 60_000;
 /** The clock of the machine that timestamps a continuous backup may be this far ahead of ours. */
 const MAX_SKEW_MS = 2_000;
 const RELATIVE = /^-?((?:\d+(?:\.\d+)?[a-z]+)+)(?: ago)?$/;
@@ -18,11 +26,15 @@ const DATE = String.raw`(\d{4})-?(\d\d)-?(\d\d)`;
 const TIME = String.raw`(\d\d):?(\d\d)(?::?(\d\d)(?:[.,](\d+))?)?`;
 const ABSOLUTE = new RegExp(String.raw`^${DATE}[T ]${TIME} ?(Z|UTC|[+-]\d\d(?::?\d\d)?)?$`, "i");
 
-/**
- * @param zone the zone of a time without an offset; by default, that of this machine
- * @throws UsageError
- */
-export function parseMoment(text: string, nowMs: number, zone?: string): Moment {
+export function localZone(): Zone {
+  return {
+    name: Intl.DateTimeFormat().resolvedOptions().timeZone ?? "local time",
+    offsetMs: (atMs) => -new Date(atMs).getTimezoneOffset() * MINUTE_MS,
+  };
+}
+
+/** @throws UsageError */
+export function parseMoment(text: string, nowMs: number, zone: () => Zone = localZone): Moment {
   if (text === "latest") return {};
   const agoMs = durationOf(text);
   const moment = Number.isNaN(agoMs) ? parseAbsolute(text, zone) : { agoMs };
@@ -40,51 +52,52 @@ function durationOf(text: string): number {
   return Math.round(parts.reduce((sum, part) => sum + parseQuantity(part, DURATION_UNITS), 0));
 }
 
-function parseAbsolute(text: string, zone?: string): { at: number; assumption?: string } {
+function parseAbsolute(text: string, zone: () => Zone): { at: number; assumption?: string } {
   const match = ABSOLUTE.exec(text);
   if (match === null) {
     throw new UsageError(
       `--at takes a date with a time, such as 2026-01-31T14:05:00Z, or a duration, such as 10m, not '${text}'`,
     );
   }
-  const [, year, month, day, hour, minute, second = "00", fraction = "0", offset] = match;
-  const fields = `${year}-${month}-${day}T${hour}:${minute}:${second}.${fraction.slice(0, 3)}`;
-  const invalid = () => new UsageError(`--at ${text} is not a valid date and time`);
-  // Temporal accepts leap seconds, and offsets that no zone has.
-  if (second === "60" || Math.abs(Number(offset?.slice(0, 3))) > 14) throw invalid();
-  let time: Temporal.PlainDateTime;
-  try {
-    time = Temporal.PlainDateTime.from(fields);
-    if (offset) return { at: time.toZonedDateTime(offset.replace(/z/i, "UTC")).epochMilliseconds };
-  } catch {
-    throw invalid();
+  const [, year, month, day, hour, minute, second = "00", fraction = "", offset] = match;
+  const millisecond = fraction.padEnd(3, "0").slice(0, 3);
+  const fields = `${year}-${month}-${day}T${hour}:${minute}:${second}.${millisecond}Z`;
+  const wallMs = Date.parse(fields);
+  const offsetMs = offset === undefined ? 0 : parseOffset(offset);
+  // Date.parse takes February 30 for a day in March.
+  if (Number.isNaN(wallMs + offsetMs) || isoOf(wallMs) !== fields) {
+    throw new UsageError(`--at ${text} is not a valid date and time`);
   }
-  return inZone(text, time, zone ?? localZone());
+  return offset === undefined ? inZone(text, wallMs, zone()) : { at: wallMs - offsetMs };
 }
 
-/** A zone without a name, as with `TZ=JST-9`, has a fixed offset. `Temporal.Now` takes it for UTC. */
-function localZone(): string {
-  const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
-  if (timeZone && timeZone !== "Etc/Unknown") return timeZone;
-  return new Date().toTimeString().replace(/^.*?GMT([+-]\d\d)(\d\d).*/, "$1:$2");
-}
-
-function inZone(text: string, time: Temporal.PlainDateTime, zone: string) {
-  const first = time.toZonedDateTime(zone, { disambiguation: "earlier" });
-  const second = time.toZonedDateTime(zone, { disambiguation: "later" });
-  if (!time.equals(first)) {
+function inZone(text: string, wallMs: number, zone: Zone): { at: number; assumption: string } {
+  const nearby = new Set([zone.offsetMs(wallMs - DAY_MS), zone.offsetMs(wallMs + DAY_MS)]);
+  const [offset, other] = [...nearby].filter((one) => zone.offsetMs(wallMs - one) === one);
+  if (offset === undefined) {
     throw new UsageError(
-      `--at ${text} does not exist in ${zone}, whose clocks went forward then: add Z or an offset`,
+      `--at ${text} does not exist in ${zone.name}, whose clocks went forward then: add Z or an offset`,
     );
   }
-  if (!first.equals(second)) {
+  if (other !== undefined) {
     throw new UsageError(
-      `--at ${text} occurred twice in ${zone}: add ${first.offset} for the first or ${second.offset} for the second`,
+      `--at ${text} occurred twice in ${zone.name}: add ${formatOffset(offset)} for the first or ${formatOffset(other)} for the second`,
     );
   }
-  const at = first.epochMilliseconds;
-  const name = `${zone} (${first.offset})`;
+  const at = wallMs - offset;
+  const name = `${zone.name} (${formatOffset(offset)})`;
   return { at, assumption: `--at ${text} has no zone, so it is read in ${name} as ${isoOf(at)}` };
+}
+
+function parseOffset(text: string): number {
+  const [, sign, hours, minutes = "0"] = /^([+-])(\d\d):?(\d\d)?$/.exec(text) ?? [];
+  if (sign === undefined) return 0;
+  if (Number(hours) > 14 || Number(minutes) > 59) return Number.NaN;
+  return Number(`${sign}1`) * (Number(hours) * 60 + Number(minutes)) * MINUTE_MS;
+}
+
+function formatOffset(offsetMs: number): string {
+  return (offsetMs < 0 ? "-" : "+") + isoOf(Math.abs(offsetMs)).slice(11, 16);
 }
 
 export function isoOf(ms: number): string {
