@@ -48,7 +48,7 @@ const CALL_MARGIN_MS = 5;
 
 type Value = Uint8Array | undefined;
 type Stored = Pick<KeyValue, "value" | "revision" | "ttlMs"> | undefined;
-type Written = Pick<CompareAndSetResponse, "applied" | "revision" | "skippedDefaultTtl"> & {
+type Written = Pick<CompareAndSetResponse, "applied" | "revision"> & {
   readonly current: Stored;
 };
 
@@ -74,8 +74,7 @@ export interface UpdateRequest {
   readonly initialTtlMs?: number | undefined;
   /** If this update creates the key, the keyspace's default TTL does not apply. */
   readonly skipDefaultTtl?: true;
-  /** @param isTtlFinal whether the write gave the key a TTL, or skipped the default one */
-  readonly onWritten?: (revision: number, isTtlFinal: boolean) => void;
+  readonly onWritten?: (revision: number) => void;
   /** Must not modify the bytes that it gets. */
   readonly change: (old: Value) => Promise<Value | Remove>;
 }
@@ -253,8 +252,7 @@ class KeyQueue {
         }
         const result = await this.#conclude(round, stored);
         if (result?.applied !== false) {
-          const isTtlFinal = Boolean(round.ttlMs || result?.skippedDefaultTtl);
-          if (result) for (const update of open) update.onWritten?.(result.revision, isTtlFinal);
+          if (result) for (const update of open) update.onWritten?.(result.revision);
           for (const { answer } of round.members) answer();
           return round;
         }
@@ -357,8 +355,7 @@ class KeyQueue {
       try {
         const { answer: written } = await this.#caller.call("compareAndSet", request, bounds);
         if (!written.applied) return false;
-        const isTtlFinal = Boolean(links[link]?.ttlMs || written.skippedDefaultTtl);
-        update.onWritten?.(written.revision, isTtlFinal);
+        update.onWritten?.(written.revision);
         for (const one of byLink.get(link) ?? []) if (open.delete(one)) one.answer();
         return true;
       } catch (error) {

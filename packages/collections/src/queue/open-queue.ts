@@ -28,7 +28,7 @@ const EXISTING_QUEUE = Symbol.for("titan.existingQueue");
  * @param name may begin with a hash tag, as in `"{shop}mails"`. A cluster then keeps the queue on the
  *   shard of the collections with that tag, which makes their common transactions faster.
  * @throws CollectionError `COLLECTION_UNSUPPORTED` for a quorum keyspace, an unordered store, a queue in
- *   a newer format, or a keyspace with a default TTL in a cluster below feature level 12
+ *   a newer format, or a store that cannot skip its keyspace's default TTL
  * @example
  * const mails = await openQueue<{ to: string }>(db, "mails");
  * await mails.add({ to: "ada@example.com" }, { delayMs: 60_000 });

@@ -1,5 +1,3 @@
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import type * as bitcask from "@titan/bitcask";
 import { transferIn } from "../../bank.js";
 import { importFrom } from "../../checkout.js";
@@ -7,17 +5,10 @@ import { countRows, type Engine, type EngineSettings } from "./engine.js";
 
 export async function importTitan(checkout: string) {
   const library = await importFrom(checkout, "packages/bitcask/dist/index.js");
-  const options = readFileSync(join(checkout, "packages/bitcask/src/model/options.ts"), "utf8");
-  const hasPoolOption = options.includes("pooledBuffers");
-  return (settings: EngineSettings) => openTitan(library, settings, hasPoolOption);
+  return (settings: EngineSettings) => openTitan(library, settings);
 }
 
-/** @param hasPoolOption false for 0.8.0 and earlier releases, which always pool their buffers */
-async function openTitan(
-  library: typeof bitcask,
-  settings: EngineSettings,
-  hasPoolOption: boolean,
-): Promise<Engine> {
+async function openTitan(library: typeof bitcask, settings: EngineSettings): Promise<Engine> {
   const store = await library.Bitcask.open(settings.directory, {
     sync: settings.isDurable ? "always" : "never",
     // A merge in the background would disturb the measurements.
@@ -25,7 +16,7 @@ async function openTitan(
     valueCacheBytes: settings.valueCacheBytes,
     ordered: true,
     indexImage: true,
-    ...(hasPoolOption && settings.readsWithDefaults !== true && { pooledBuffers: true }),
+    ...(settings.readsWithDefaults !== true && { pooledBuffers: true }),
     ...(settings.memoryBytes !== undefined && {
       index: "disk",
       indexMemory: new library.IndexMemory(settings.memoryBytes),

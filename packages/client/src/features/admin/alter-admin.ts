@@ -46,8 +46,8 @@ export interface KeyspaceChanges {
 
 export interface AlterOptions extends CallOptions {
   /**
-   * Accepts a lower replication factor or R, another change after which reads can miss acknowledged
-   * writes, or a default TTL below feature level 12. @default false
+   * Accepts a lower replication factor or R, or another change after which reads can miss
+   * acknowledged writes. @default false
    */
   readonly force?: boolean | undefined;
 }

@@ -8,12 +8,11 @@ import {
   type UpdateCoding,
 } from "@titan/kv-common";
 import type { UpdateTarget } from "../../call/updater.js";
-import { afterCall, notApplied } from "../../model/errors.js";
+import { notApplied } from "../../model/errors.js";
 import { type Key, keyToBytes } from "../../model/keys.js";
 import { checkOptional } from "../../model/options.js";
 import type { IncrementOptions, IncrementResult, UpdateOptions } from "../../model/requests.js";
 import type { View } from "../view/view.js";
-import { sharedDeadline } from "./conditional-writes.js";
 
 export async function update<V>(
   { codec, keyspace, updater }: View<V>,
@@ -57,36 +56,18 @@ export async function increment(
     return { value: answer.value, revision: answer.revision };
   }
   const result = { value: 0, revision: 0 };
-  const nextOptions = sharedDeadline({ caller }, options);
-  let isNew = false;
   const change = async (old: Uint8Array | undefined) => {
-    isNew = old === undefined;
     result.value = counterSum(old, delta, (message) =>
       notApplied("CLIENT_FAILED_PRECONDITION", message, { reason: "NOT_A_COUNTER" }),
     );
     checkCounter(codec.values, result.value);
     return Buffer.from(String(result.value));
   };
-  let hasFinalTtl = false;
-  const onWritten = (revision: number, isTtlFinal: boolean): void => {
+  const onWritten = (revision: number): void => {
     result.revision = revision;
-    hasFinalTtl = isTtlFinal;
   };
   const { ttlMs = 0, initialTtlMs } = options ?? {};
   const expiry = { ttlMs, initialTtlMs, skipDefaultTtl: true } as const;
-  await updater.update({ key: request.key, keyspace, ...expiry, change, onWritten }, nextOptions());
-  if (!isNew || keyspace === "" || hasFinalTtl) return result;
-  // A node without `skipDefaultTtl` has given the new key the keyspace's default TTL.
-  try {
-    const place = { key: request.key, keyspace };
-    const { answer } = await caller.call("get", { ...place, read: undefined }, nextOptions());
-    if (answer.ttlMs === undefined) return result;
-    const persist = { ...place, ttlMs: 0, writeId: undefined };
-    const { revision } = (await caller.call("expire", persist, nextOptions())).answer;
-    if (answer.revision === result.revision) result.revision = revision;
-  } catch (error) {
-    const effect = "the counter was created, but may have the keyspace's default TTL";
-    throw afterCall(error, effect, { outcome: "unknown" });
-  }
+  await updater.update({ key: request.key, keyspace, ...expiry, change, onWritten }, options);
   return result;
 }

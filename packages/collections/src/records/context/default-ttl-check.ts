@@ -1,6 +1,6 @@
 /**
- * Records, index entries and jobs are written without the keyspace's default TTL. A cluster below feature
- * level 12, or a store that does not know `SKIP_DEFAULT_TTL`, cannot do that. So before the first write, a
+ * Records, index entries and jobs are written without the keyspace's default TTL. A store that does not know
+ * `SKIP_DEFAULT_TTL`, such as a program's own wrapper of a client, cannot do that. So before the first write, a
  * probe writes, reads and deletes one key in a single step, and writes are refused if it got a TTL.
  */
 import type { CallOptions, KeyValueStore, StoredEntry } from "@titan/kv-common";
@@ -69,16 +69,11 @@ export class DefaultTtlCheck {
       this.observe(answer.entry);
       this.#hasPassed = answer.entry?.ttlMs === undefined;
       if (this.#hasPassed) return undefined;
-    } catch (error) {
-      // Any other failure is ignored here. The write that follows will report the cause.
-      if (!isDefaultTtlRefusal(error)) return undefined;
+    } catch {
+      // The write that follows will report the cause.
+      return undefined;
     }
-    const message = `${this.#subject} would expire with the keyspace's default TTL: upgrade all nodes, or use a keyspace without a default TTL`;
+    const message = `${this.#subject} would expire with the keyspace's default TTL: open it on the client itself, or use a keyspace without a default TTL`;
     return new CollectionError("COLLECTION_UNSUPPORTED", message);
   }
-}
-
-function isDefaultTtlRefusal(error: unknown): boolean {
-  const { metadata } = Object(error) as { readonly metadata?: Record<string, string> };
-  return metadata?.["default_ttl_ms"] !== undefined;
 }
