@@ -37,6 +37,7 @@ const EMPTY: StoreView = {
   entriesSync: () => [],
   isOpen: true,
   release: () => {},
+  [Symbol.dispose]: () => {},
 };
 
 export class LoggedShard {

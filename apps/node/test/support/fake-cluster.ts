@@ -63,7 +63,7 @@ function memoryStore(): BufferedStore {
     {
       ...empty,
       batch: unexpected,
-      snapshot: () => ({ ...empty, isOpen: true, release: () => undefined }),
+      snapshot: () => ({ ...empty, isOpen: true, release() {}, [Symbol.dispose]() {} }),
     },
     { clock: new VirtualClock(), options, onStalled: unexpected, onFailed: unexpected },
   );

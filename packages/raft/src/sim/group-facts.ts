@@ -66,8 +66,7 @@ export class GroupFacts {
 
   /** @returns a description, if another node has led `term` */
   noteLeader(term: number, node: number): string | undefined {
-    const other = this.#leaders.get(term) ?? node;
-    this.#leaders.set(term, node);
+    const other = this.#leaders.getOrInsert(term, node);
     return other === node ? undefined : `nodes ${other} and ${node} both lead term ${term}`;
   }
 
@@ -112,8 +111,7 @@ export class GroupFacts {
 
   /** @returns a description, if another member had another state at `index` */
   noteState(index: number, chain: number): string | undefined {
-    const known = this.states.get(index) ?? { chain };
-    this.states.set(index, known);
+    const known = this.states.getOrInsert(index, { chain });
     return known.chain === chain ? undefined : `members differ after the command at ${index}`;
   }
 
@@ -128,9 +126,8 @@ export class GroupFacts {
   noteOperation(operation: number, index: number): string | undefined {
     if (this.refused.has(operation))
       return `operation ${operation} was refused, and is at ${index}`;
-    const known = this.operations.get(operation);
-    if (known === undefined) this.operations.set(operation, index);
-    if (known === undefined || known === index) return undefined;
+    const known = this.operations.getOrInsert(operation, index);
+    if (known === index) return undefined;
     return `operation ${operation} was applied at ${known} and at ${index}`;
   }
 }

@@ -159,9 +159,7 @@ export class LogModel {
 }
 
 function ensure(groups: Map<number, GroupModel>, group: number): GroupModel {
-  const model = groups.get(group) ?? new GroupModel();
-  groups.set(group, model);
-  return model;
+  return groups.getOrInsertComputed(group, () => new GroupModel());
 }
 
 function applyTo(groups: Map<number, GroupModel>, batch: Batch): void {

@@ -210,10 +210,7 @@ const cases: Record<string, (pair: Pair) => Promise<void>> = {
     await assertCode(subject, stream.write(bytes("more")), "RAFT_TRANSPORT_STREAM_CUT");
   },
   "an unread stream applies backpressure without blocking frames": async ({ subject, a, atB }) => {
-    let release: () => void = () => undefined;
-    const gate = new Promise<void>((resolve) => {
-      release = resolve;
-    });
+    const { promise: gate, resolve: release } = Promise.withResolvers<void>();
     let received = 0;
     atB.streamWork = async (_from, _header, chunks) => {
       await gate;

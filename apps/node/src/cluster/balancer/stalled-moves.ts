@@ -67,9 +67,7 @@ export class StalledMoves {
 
   #progressOf(shard: number, sinceMs: number): Progress {
     const fresh = { sinceMs, failures: 0, stall: undefined, failedStep: undefined };
-    const progress = this.#moves.get(shard) ?? fresh;
-    this.#moves.set(shard, progress);
-    return progress;
+    return this.#moves.getOrInsert(shard, fresh);
   }
 
   #stallOf({ sinceMs, failures }: Progress, nowMs: number): Progress["stall"] {

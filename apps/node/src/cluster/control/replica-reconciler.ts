@@ -220,8 +220,7 @@ export class ReplicaReconciler {
     const slot = this.#slots.get(shard);
     if (this.#isStopped || this.#deps.storeFailure.hasFailed || slot?.task !== undefined) return;
     if (slot === undefined && !this.#isWanted(shard) && !this.#leftOver.has(shard)) return;
-    const known = slot ?? new Slot();
-    this.#slots.set(shard, known);
+    const known = this.#slots.getOrInsertComputed(shard, () => new Slot());
     known.cancel?.();
     known.task = this.#work(shard, known)
       .then(

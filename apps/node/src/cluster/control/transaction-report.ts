@@ -84,15 +84,10 @@ function blockedOn(replica: Replica): Blocked[] {
   const byHome = new Map<number, Blocked>();
   for (const { home, ageMs } of replica.preparedParts()) {
     if (ageMs < BLOCKED_AFTER_MS) continue;
-    const group = byHome.get(home) ?? {
-      shard: replica.shard,
-      decidingShard: home,
-      count: 0,
-      oldestMs: 0,
-    };
+    const empty = { shard: replica.shard, decidingShard: home, count: 0, oldestMs: 0 };
+    const group = byHome.getOrInsert(home, empty);
     group.count += 1;
     group.oldestMs = Math.max(group.oldestMs, Math.floor(ageMs));
-    byHome.set(home, group);
   }
   return [...byHome.values()];
 }

@@ -98,8 +98,7 @@ export class ShardClones {
       parent === undefined
         ? shards[origin.parent]?.replicas.includes(self) === true
         : parent.hasState && parent.split.isBefore(origin.revision);
-    const sinceMs = this.#waitingSinceMs.get(shard) ?? clock.monotonicMs();
-    this.#waitingSinceMs.set(shard, sinceMs);
+    const sinceMs = this.#waitingSinceMs.getOrInsertComputed(shard, () => clock.monotonicMs());
     return mayClone && clock.monotonicMs() - sinceMs < PARENT_WAIT_MS;
   }
 

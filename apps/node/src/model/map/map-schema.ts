@@ -153,9 +153,7 @@ const ENCODED = new WeakMap<ClusterMap, Uint8Array>();
 
 /** Callers share the bytes, and must not change them. */
 export function encodeMap(map: ClusterMap): Uint8Array {
-  const bytes = ENCODED.get(map) ?? encodeJson(map);
-  ENCODED.set(map, bytes);
-  return bytes;
+  return ENCODED.getOrInsertComputed(map, encodeJson);
 }
 
 /** @throws NodeError `NODE_DATA_NEWER` for an unknown feature level; Error for malformed bytes */

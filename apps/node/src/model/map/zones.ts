@@ -26,9 +26,7 @@ export function separatesHosts(map: Members): boolean {
 
 /** Returns a key for the node's zone. All nodes of one zone have the same key. */
 export function zoneOf(map: Members, node: number): string {
-  const zones = zonesByMap.get(map) ?? zonesOf(map);
-  zonesByMap.set(map, zones);
-  return zones.get(node) ?? `node ${node}`;
+  return zonesByMap.getOrInsertComputed(map, zonesOf).get(node) ?? `node ${node}`;
 }
 
 const zonesByMap = new WeakMap<Members, ReadonlyMap<number, string>>();

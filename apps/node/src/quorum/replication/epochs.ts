@@ -210,14 +210,12 @@ export class Epochs {
   /** Adopts a peer's map if it is newer. It never rejects: callers look at the map afterwards. */
   fetchMap(peer: number, { timeoutMs }: RequestScope): Promise<void> {
     const { calls, map } = this.#deps;
-    const fetch =
-      this.#fetches.get(peer) ??
+    return this.#fetches.getOrInsertComputed(peer, () =>
       calls
         .call(peer, QUORUM_MAP, undefined, { timeoutMs })
         .then((theirs) => map.adopt(theirs))
         .catch(() => undefined)
-        .finally(() => this.#fetches.delete(peer));
-    this.#fetches.set(peer, fetch);
-    return fetch;
+        .finally(() => this.#fetches.delete(peer)),
+    );
   }
 }

@@ -162,12 +162,10 @@ function firstKeys(engine: ShardStore, range: KeyRange, limit: number): Uint8Arr
 class Batch {
   readonly changes = new Map<string, Change>();
   bytes = 0;
-  resolve: () => void = () => undefined;
-  reject: (error: unknown) => void = () => undefined;
-  readonly synced = new Promise<void>((resolve, reject) => {
-    this.resolve = resolve;
-    this.reject = reject;
-  });
+  readonly #outcome = Promise.withResolvers<void>();
+  readonly synced = this.#outcome.promise;
+  readonly resolve = this.#outcome.resolve;
+  readonly reject = this.#outcome.reject;
 
   constructor() {
     // Avoid an unhandled rejection, since nobody waits for the removal of a damaged record.

@@ -77,12 +77,9 @@ export async function probeShard(
   shard: number,
   scope: RequestScope,
 ): Promise<ShardPin> {
-  const { view } = await replicaOf(source, shard).pin({ type: "linearizable" }, scope);
-  try {
-    const [prepared] = view.keysSync({ prefix: PREPARED_PREFIX });
-    const state = { lastCommit: lastCommitOf(view), hasPrepared: prepared !== undefined };
-    return { shard, node: source.self, revision: 0, pinnedAtMs: 0, keys: 0, ...state };
-  } finally {
-    view.release();
-  }
+  const pinned = await replicaOf(source, shard).pin({ type: "linearizable" }, scope);
+  using view = pinned.view;
+  const [prepared] = view.keysSync({ prefix: PREPARED_PREFIX });
+  const state = { lastCommit: lastCommitOf(view), hasPrepared: prepared !== undefined };
+  return { shard, node: source.self, revision: 0, pinnedAtMs: 0, keys: 0, ...state };
 }

@@ -49,11 +49,7 @@ export function planOf(
   const { keyspace, responseBytes } = txn;
   const newPart = (shard: number): DraftPart =>
     emptyPart({ shard, generation: layout.generationOf(shard), keyspace, responseBytes });
-  const partOn = (shard: number): DraftPart => {
-    const part = parts.get(shard) ?? newPart(shard);
-    parts.set(shard, part);
-    return part;
-  };
+  const partOn = (shard: number): DraftPart => parts.getOrInsertComputed(shard, newPart);
   for (const compare of txn.compares) partOn(layout.shardOf(compare.key)).compares.push(compare);
   for (const step of txn.then) partOn(layout.shardOf(step.key)).then.push(step);
   for (const step of txn.otherwise) partOn(layout.shardOf(step.key)).otherwise.push(step);

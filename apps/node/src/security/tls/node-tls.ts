@@ -265,11 +265,10 @@ export class NodeTls {
   #raftDialOptions(host: string): (DialOptions & { readonly signal: AbortSignal }) | undefined {
     const options = this.dialOptions(host);
     if (options === undefined) return undefined;
-    const dialled = this.#dialledHosts.get(host) ?? {
+    const dialled = this.#dialledHosts.getOrInsertComputed(host, () => ({
       closer: connectionCloser(),
       untilMs: Infinity,
-    };
-    this.#dialledHosts.set(host, dialled);
+    }));
     return {
       ...options,
       signal: dialled.closer.signal,

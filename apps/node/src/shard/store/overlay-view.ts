@@ -18,6 +18,9 @@ export function derivedView(base: StoreView, overrides: Partial<StoreView>): Sto
       return base.isOpen;
     },
     release: () => base.release(),
+    [Symbol.dispose]() {
+      this.release();
+    },
     ...overrides,
   };
 }

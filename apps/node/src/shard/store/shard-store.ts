@@ -42,7 +42,7 @@ export interface PartialCount {
 }
 
 /** A point-in-time view, which its owner must release. */
-export interface StoreView extends StoreReader {
+export interface StoreView extends StoreReader, Disposable {
   readonly isOpen: boolean;
   /**
    * Counts about `limit` keys in ascending order, without copying them or blocking the event loop.

@@ -34,39 +34,35 @@ const MAX_EXTRAS_BYTES = MAX_PAYLOAD_BYTES - 1024;
  */
 export async function* streamBackup(store: Store): AsyncGenerator<Uint8Array, void, undefined> {
   store.assertReadable();
-  const frozen = await freezeFiles(store);
-  try {
-    const { manifest, files } = frozen;
-    const extras = extrasOf(manifest);
-    if (JSON.stringify(extras ?? {}).length > MAX_EXTRAS_BYTES) {
-      throw new RangeError(
-        "the store has recorded more jumps of the system clock than a backup stream can hold; use checkpoint()",
-      );
-    }
-    const header = encodeBackupHeader(headerOf(manifest, store.time), extras !== undefined);
-    let crc = header.readUInt32LE(header.length - 4);
-    yield bytesOf(header);
-    const frame = (type: number, payload: Uint8Array): Uint8Array => {
-      const bytes = encodeFrame(type, payload, crc);
-      crc = bytes.readUInt32LE(FRAME_HEADER_BYTES - 4);
-      return bytesOf(bytes);
-    };
-    for (const file of files) {
-      const { id, keptTombstoneBytes } = file.file;
-      const about = { id, isSealed: file.isSealed, bytes: file.bytes, keptTombstoneBytes };
-      yield frame(FILE_FRAME, encodeBackupFile(about));
-      for await (const chunk of checkedBytes(store, file)) {
-        store.assertReadable();
-        yield frame(DATA_FRAME, chunk);
-      }
-    }
-    const { nextSequence, nextFileId, timeFloorMs } = manifest;
-    const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
-    const end = { fileCount: files.length, bytes, nextSequence, nextFileId, timeFloorMs, extras };
-    yield frame(END_FRAME, encodeBackupEnd(end));
-  } finally {
-    frozen.release();
+  using frozen = await freezeFiles(store);
+  const { manifest, files } = frozen;
+  const extras = extrasOf(manifest);
+  if (JSON.stringify(extras ?? {}).length > MAX_EXTRAS_BYTES) {
+    throw new RangeError(
+      "the store has recorded more jumps of the system clock than a backup stream can hold; use checkpoint()",
+    );
   }
+  const header = encodeBackupHeader(headerOf(manifest, store.time), extras !== undefined);
+  let crc = header.readUInt32LE(header.length - 4);
+  yield bytesOf(header);
+  const frame = (type: number, payload: Uint8Array): Uint8Array => {
+    const bytes = encodeFrame(type, payload, crc);
+    crc = bytes.readUInt32LE(FRAME_HEADER_BYTES - 4);
+    return bytesOf(bytes);
+  };
+  for (const file of files) {
+    const { id, keptTombstoneBytes } = file.file;
+    const about = { id, isSealed: file.isSealed, bytes: file.bytes, keptTombstoneBytes };
+    yield frame(FILE_FRAME, encodeBackupFile(about));
+    for await (const chunk of checkedBytes(store, file)) {
+      store.assertReadable();
+      yield frame(DATA_FRAME, chunk);
+    }
+  }
+  const { nextSequence, nextFileId, timeFloorMs } = manifest;
+  const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
+  const end = { fileCount: files.length, bytes, nextSequence, nextFileId, timeFloorMs, extras };
+  yield frame(END_FRAME, encodeBackupEnd(end));
 }
 
 function headerOf({ storeId, time }: Manifest, now: StoreTime): BackupHeader {

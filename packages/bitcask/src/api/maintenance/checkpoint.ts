@@ -69,20 +69,16 @@ export async function makeCheckpoint(
   const copy = async (target: CopyTarget, freezeIndex?: () => ImageCopy | undefined) => {
     let image: ImageCopy | undefined;
     if (freezeIndex !== undefined) store.merger.hints.defer(HINT_DELAY_MS);
-    const frozen = await freezeFiles(store, {
+    using frozen = await freezeFiles(store, {
       keepsRuns: index === "disk",
       prepare: () => syncTail(store),
       onFrozen: () => {
         image = freezeIndex?.();
       },
     });
-    try {
-      const named = image && { imageCrc: await copyImage(image, target), nextImageCrc: undefined };
-      const manifest: Manifest = { ...frozen.manifest, ...named, index };
-      return await fill(store, { ...frozen, manifest }, target);
-    } finally {
-      frozen.release();
-    }
+    const named = image && { imageCrc: await copyImage(image, target), nextImageCrc: undefined };
+    const manifest: Manifest = { ...frozen.manifest, ...named, index };
+    return await fill(store, { ...frozen, manifest }, target);
   };
   try {
     return await CopyTarget.fill(targetFiles, path, (target) =>

@@ -24,7 +24,7 @@ export interface FrozenFiles {
   /** The names of the disk index's files (runs) that the manifest lists. */
   readonly runs: readonly string[];
   /** Lets merges remove the files. Idempotent. */
-  release(): void;
+  [Symbol.dispose](): void;
 }
 
 interface FreezeOptions {
@@ -92,7 +92,7 @@ function freeze(
     },
     runs: runs?.names ?? [],
     files: listed.map((file) => ({ file, bytes: file.size, isSealed: file.isSealed })),
-    release,
+    [Symbol.dispose]: release,
   };
   forgotten.register(frozen, release);
   return frozen;

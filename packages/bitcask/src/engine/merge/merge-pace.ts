@@ -74,8 +74,7 @@ export class MergePace implements ScanPauses {
     this.#bytesPerSecond = bytesPerSecond;
     this.#load = load;
     if (group === undefined) return;
-    this.#group = groups.get(group) ?? { bucket: new TokenBucket(), busyUntilMs: -Infinity };
-    groups.set(group, this.#group);
+    this.#group = groups.getOrInsert(group, { bucket: new TokenBucket(), busyUntilMs: -Infinity });
   }
 
   /** Bytes to process before the next {@link MergePace.pause}. */

@@ -57,9 +57,7 @@ export class BootstrapWorld {
   }
 
   node(id: number): BootstrapNode {
-    const node = this.#nodes.get(id) ?? new BootstrapNode(this, id);
-    this.#nodes.set(id, node);
-    return node;
+    return this.#nodes.getOrInsertComputed(id, () => new BootstrapNode(this, id));
   }
 
   /**
@@ -159,8 +157,7 @@ export class BootstrapWorld {
   }
 
   onApply(node: BootstrapNode, command: number, before: number): void {
-    const elsewhere = this.#predecessors.get(command) ?? before;
-    this.#predecessors.set(command, elsewhere);
+    const elsewhere = this.#predecessors.getOrInsert(command, before);
     if (elsewhere === before) return;
     const message = `node ${node.id} applies command ${command} after ${before}, another after ${elsewhere}`;
     this.base.checker.report("state-machine-safety", message);
