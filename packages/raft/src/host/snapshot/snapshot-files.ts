@@ -93,6 +93,7 @@ export class SnapshotFiles {
   /** Yields the file's raw bytes from position `from` on. It is not removed meanwhile. */
   async *readEncoded(name: string, from = 0): AsyncGenerator<Uint8Array> {
     this.retain(name);
+    let hasFailed = false;
     try {
       const handle = await this.#open(name);
       try {
@@ -100,8 +101,13 @@ export class SnapshotFiles {
       } finally {
         await handle.close().catch(() => undefined);
       }
+    } catch (error) {
+      hasFailed = true;
+      throw error;
     } finally {
-      await this.release(name);
+      // A removal that fails too must not hide the error of the read.
+      const released = this.release(name);
+      await (hasFailed ? released.catch(() => undefined) : released);
     }
   }
 
