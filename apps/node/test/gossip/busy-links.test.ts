@@ -22,11 +22,13 @@ const REPORT = Buffer.from(
   JSON.stringify({
     version: "0.1.0",
     wallMs: 0,
+    featureLevel: 12,
     epoch: 1,
     hasAskerLeft: false,
     balancer: "",
     divergent: [],
     fullKeyspaces: [],
+    typedTroubles: [],
     shards: [],
   }),
 );
