@@ -24,6 +24,7 @@ const REPORT = Buffer.from(
     balancer: "",
     divergent: [],
     fullKeyspaces: [],
+    typedTroubles: [],
     shards: [],
   }),
 );
