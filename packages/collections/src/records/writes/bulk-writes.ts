@@ -18,7 +18,8 @@ import {
 } from "../context/bounded-reads.js";
 import { yieldToEventLoop } from "../context/context.js";
 import { checkCall, type Scope } from "../context/scopes.js";
-import type { RecordWriter, Release, Transact } from "./record-writer.js";
+import type { RecordWriter } from "./record-writer.js";
+import type { Release, Transact } from "./write-order.js";
 
 /**
  * Sources that are encoded completely at the call. They are in memory already, and the caller may
@@ -114,7 +115,7 @@ class Load {
 
   async flush(isLast: boolean): Promise<void> {
     this.#hasReadAll = isLast;
-    await this.#bulk.writer.inOrder(this.#batch, this.#mode.options, (transact, _, release) =>
+    await this.#bulk.writer.order.inOrder(this.#batch, this.#mode.options, (transact, _, release) =>
       this.#writeBatch(transact, release, isLast),
     );
     this.#batch = this.#batch.slice(this.#done);

@@ -20,7 +20,8 @@ import { keyForms } from "../context/key-forms.js";
 import { checkCall, type Scope } from "../context/scopes.js";
 import { coercedKeys } from "./coerced-keys.js";
 import { decodeIfSettled, withGeneratedDefaults } from "./generated-values.js";
-import type { RecordWriter, Transact } from "./record-writer.js";
+import type { RecordWriter } from "./record-writer.js";
+import type { Transact } from "./write-order.js";
 import { type Replaced, writeRecords } from "./writes.js";
 
 /**
@@ -61,7 +62,10 @@ export function updateMethods(
       );
     };
     const hasCallback = edit.patched === undefined;
-    const record = await writer.inOrder([{ id }], options, update, { updated: id, hasCallback });
+    const record = await writer.order.inOrder([{ id }], options, update, {
+      updated: id,
+      hasCallback,
+    });
     if (!existed && record === undefined) await refuseCoerced(key, options);
     return record;
   };
