@@ -1,5 +1,6 @@
 /** The fetch client on three nodes, behind a load balancer with a path prefix. */
 import { type ClientOptions, TitanClient } from "@titan/client/fetch";
+import { monotonicMs, schedule } from "@titan/platform";
 import { HttpBalancer } from "@titan/testkit";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { BEHAVIOURS } from "../../../../packages/client/test/testing/behaviours/all-behaviours.js";
@@ -77,7 +78,7 @@ test("a transaction whose commit loses its answer is applied once", async () => 
 });
 
 /** A client in a runtime that sends each write twice, and reports the second answer. */
-function resending(between?: () => Promise<unknown>, keepsId = true): TitanClient {
+function resending(between?: () => Promise<unknown>, keepsId = true, aheadMs = 0): TitanClient {
   const twice = async (to: string, init: RequestInit): Promise<Response> => {
     if (!keepsId) Reflect.deleteProperty(init.headers!, "titan-request-id");
     if (!/\/(Get|List)/.test(to)) {
@@ -88,7 +89,13 @@ function resending(between?: () => Promise<unknown>, keepsId = true): TitanClien
   };
   vi.stubGlobal("Bun", {});
   try {
-    return connect({ fetch: twice });
+    const wallMs = () => Date.now() + aheadMs;
+    const clock = {
+      monotonicMs,
+      wallMs,
+      schedule: (ms: number, run: () => void) => schedule(ms, run, true),
+    };
+    return new TitanClient({ url: balancer.url, timeoutMs, fetch: twice }, { clock });
   } finally {
     vi.unstubAllGlobals();
   }
@@ -107,6 +114,15 @@ test.each([1, 3])("a write that is resent among %i nodes runs once", async (node
   await overlapped.deleteRange({ prefix: `resent-${nodes}/` });
   expect(await client.get(`resent-${nodes}/later`)).toBe("v");
 });
+
+test.each([-3_600_000, 3_600_000])(
+  "a resent write is applied once, although the client's clock is %i ms ahead",
+  async (aheadMs) => {
+    await using client = resending(undefined, true, aheadMs);
+    for (const value of [1, 2])
+      expect(await client.increment(`skewed${aheadMs}`)).toMatchObject({ value });
+  },
+);
 
 test("an unrecognized resend adds no sibling, and fails with an unknown outcome", async () => {
   await using client = resending(undefined, false);
@@ -154,7 +170,10 @@ test.each([400, 404, 431])(
       await expect(view.getMany(keys)).rejects.toMatchObject({ outcome: "not-applied" });
     }
     await using strict = connect({ fetch: gateway, exactlyOnce: true });
-    await expect(strict.put("gate/a", "v")).rejects.toMatchObject({ outcome: "not-applied" });
+    await strict.put("gate/a", "v");
+    balancer.failNext("/Put", 502);
+    const { revision } = await strict.put("gate/a", "w");
+    expect(await direct.getEntry("gate/a")).toMatchObject({ value: "w", revision });
   },
 );
 

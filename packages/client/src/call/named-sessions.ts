@@ -87,9 +87,14 @@ export class NamedSessions {
   /** Notes that a write with this ticket got `SESSION_EXPIRED`. */
   lose({ sessionId }: NamedTicket, { metadata }: ClientError): void {
     if (this.#current?.id !== sessionId) return;
-    this.#current = undefined;
     const stamp = Number(metadata["stamp"]);
-    if (stamp > 0) this.#offsetMs = stamp - this.#wallMs();
+    this.startAt(stamp > 0 ? stamp : undefined);
+  }
+
+  /** Makes the next write begin a session. @param clusterMs the cluster's time, if it is known */
+  startAt(clusterMs: number | undefined): void {
+    this.#current = undefined;
+    if (clusterMs !== undefined) this.#offsetMs = clusterMs - this.#wallMs();
   }
 
   #newId(timeMs: number): Uint8Array {

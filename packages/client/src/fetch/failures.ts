@@ -148,14 +148,15 @@ function explain(cause: unknown, code: string): string {
 /**
  * Marks a refusal as uncertain where the runtime may silently resend a request whose connection
  * breaks. The node may then refuse the second copy although the first was applied. This affects
- * only refusals that the first copy may have escaped: temporary ones and, for a write without a
- * write ID, those for lack of room.
+ * only refusals that the first copy may have escaped: temporary ones, those of its session or by
+ * another cluster and, for a write without a write ID, those for lack of room.
  */
 export function ofResendable(failure: RpcFailure, hasId: boolean): RpcFailure {
   const { status, info } = failure;
   if (info === undefined) return failure;
   const isFull = !hasId && status === STATUS.RESOURCE_EXHAUSTED;
-  return isFull || classifyFailure(failure, READ).retry ? ofCopy(failure) : failure;
+  const isOfOrigin = info.reason === "SESSION_EXPIRED" || info.reason === "WRONG_CLUSTER";
+  return isFull || isOfOrigin || classifyFailure(failure, READ).retry ? ofCopy(failure) : failure;
 }
 
 /** Marks a refusal that may be that of a second copy, which makes the outcome unknown. */

@@ -27,6 +27,7 @@ import { markUnsent } from "../model/unsent-requests.js";
 import { probeRequest } from "../routing/cluster-identity.js";
 import { connectionLost, STATUS } from "../transport/failure-mapping.js";
 import { BearerToken } from "./bearer-token.js";
+import { BoundCluster, FormerWrite } from "./bound-cluster.js";
 import {
   bareFailure,
   checkStatus,
@@ -111,12 +112,7 @@ export class FetchConnection implements Connection {
   #streamedScans = 0;
   readonly #liveness: Liveness;
   readonly #answeredAtMs = new Map<Method, number>();
-  /**
-   * The ID of the cluster that answered first, or of its promoted standby. Requests carry it, so
-   * that other clusters refuse them.
-   */
-  #clusterId: string | undefined;
-  failovers = 0;
+  readonly #cluster = new BoundCluster();
   /** How many calls are sending a large request, or have an answer that has begun to arrive. */
   #answering = 0;
 
@@ -138,6 +134,10 @@ export class FetchConnection implements Connection {
       token: this.#token,
       open: (request, signal) => this.#stream("watchMany", request, signal),
     });
+  }
+
+  get failovers(): number {
+    return this.#cluster.failovers;
   }
 
   async call<M extends keyof UnaryCalls>(
@@ -165,8 +165,14 @@ export class FetchConnection implements Connection {
         hasLeft = true;
         markSent();
       };
-      const answer = mayJoin ? await this.#callJointly(call, end, endMs, onSend) : undefined;
-      if (answer !== undefined) return answer;
+      try {
+        const answer = mayJoin ? await this.#callJointly(call, end, endMs, onSend) : undefined;
+        if (answer !== undefined) return answer;
+      } catch (error) {
+        // No node has run the joint request, and only some of its calls may be at fault.
+        if (!(error instanceof FormerWrite)) throw error;
+        hasLeft = false;
+      }
       return this.#callOnce(method, sent as never, end, endMs, markSent).catch((error: unknown) => {
         // Whatever ended the joint request, a node may have applied this write from it.
         const isCopy = hasLeft && CALLS[method].kind !== "read";
@@ -379,6 +385,7 @@ export class FetchConnection implements Connection {
     if (endMs === undefined && this.#needsSweep) await this.#check(signal);
     if (this.#options.isCrossOrigin) await this.#protectPreflight(method, signal);
     const { authorization } = this.#token;
+    this.#cluster.send(request);
     const headers = this.#headers(method, request, endMs);
     const { failovers } = this;
     let answering = 0;
@@ -411,22 +418,20 @@ export class FetchConnection implements Connection {
     } catch (error) {
       throwIfAborted(signal);
       if (error instanceof RpcFailure) this.#liveness.failed(error);
-      const isForPrimary = failovers < this.failovers && isRefusalBy(this.#clusterId, error);
+      const isForPrimary = failovers < this.failovers && isRefusalBy(this.#cluster.id, error);
       if (!isForPrimary) await this.#token.fail(error, authorization, signal);
     } finally {
       this.#answering -= answering;
     }
-    // The promoted standby has refused a request that named its former primary. Resend it, without
-    // extending one of the primary's sessions, which the standby lacks.
-    const resent = method === "openSession" ? { ...request, extend: undefined } : request;
-    yield* this.#stream(method, resent, signal, endMs);
+    // The promoted standby has refused a request that named its former primary.
+    yield* this.#stream(method, request, signal, endMs);
   }
 
   #headers(method: Method, request: object, endMs: number | undefined): Record<string, string> {
     const { authorization } = this.#token;
     const traceparent = traceparentOf(request);
     const leftMs = endMs === undefined ? undefined : wholeMs(endMs - this.#clock.monotonicMs());
-    const clusterId = this.#clusterId;
+    const clusterId = this.#cluster.id;
     // A gateway whose CORS rules hide the cluster's ID would not allow this header either.
     const isAllowed = clusterId !== undefined || !this.#options.isBrowser;
     const needsId = isAllowed && endMs !== undefined && !mayOverlap(method, request);
@@ -470,13 +475,10 @@ export class FetchConnection implements Connection {
     }
     try {
       const found = response.headers.get(CLUSTER_ID);
-      if (found !== null && found !== (this.#clusterId ??= found)) {
-        if (response.headers.get(PROMOTED_FROM) !== this.#clusterId) {
-          // A proxy may have removed the request's header, so only the node's refusal is proof.
-          throw wrongCluster(this.#clusterId, found, await isRefusal(response, signal));
-        }
-        this.#clusterId = found;
-        this.failovers += 1;
+      const { id: expected = "" } = this.#cluster;
+      if (found !== null && !this.#cluster.accept(found, response.headers.get(PROMOTED_FROM))) {
+        // A proxy may have removed the request's header, so only the node's refusal is proof.
+        throw wrongCluster(expected, found, await isRefusal(response, signal));
       }
       if (response.headers.has("grpc-status")) checkStatus(response.headers);
       const isGrpcWeb = MEDIA_TYPE.test(response.headers.get("content-type") ?? "");
@@ -492,7 +494,6 @@ export class FetchConnection implements Connection {
 
 /** Whether a request does no harm if it is sent again while the first is unanswered. */
 function mayOverlap(method: Method, request: object): boolean {
-  if (method === "openSession" || method === "closeSession") return true;
   return CALLS[method].kind === "read" || Reflect.get(request, "writeId") !== undefined;
 }
 

@@ -54,8 +54,6 @@ export class CallScope extends Deadline {
   #checkMs = 0;
   #checkAtMs = 0;
   #companion: CallScope | undefined;
-  /** Whether a retry was skipped for lack of time. */
-  ranOut = false;
   /** Whether the call keeps a lock, lease or snapshot alive, and so overtakes the queued calls. */
   isUrgent = false;
   #cancelTimer: (() => void) | undefined;
@@ -113,9 +111,7 @@ export class CallScope extends Deadline {
   /** Whether an attempt after `delayMs` could finish. A timeout would only hide the real failure. */
   hasTimeFor(delayMs: number): boolean {
     const minMs = Math.min(MIN_ATTEMPT_MS, this.timeoutMs * MIN_ATTEMPT_SHARE);
-    const hasTime = delayMs + minMs < this.remainingMs();
-    this.ranOut ||= !hasTime;
-    return hasTime;
+    return delayMs + minMs < this.remainingMs();
   }
 
   /** Restarts the deadline at `timeoutMs` from now. */

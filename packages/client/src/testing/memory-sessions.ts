@@ -2,11 +2,12 @@
 import { isDeepStrictEqual } from "node:util";
 import type { WriteId } from "@titan/proto";
 import { NAMED_ID_BYTES, NAMED_WINDOW, STAMP_BYTES } from "../call/named-sessions.js";
-import { WINDOW } from "../call/session-pool.js";
 import { toLatin1 } from "../model/keys.js";
 import { invalidField, Refusal } from "./refusal.js";
 
 const MAX_NAMED_SESSIONS = 16_384;
+/** A shard remembers this many unacknowledged writes of an opened session. */
+const WINDOW = 256;
 
 interface Session {
   readonly window: number;

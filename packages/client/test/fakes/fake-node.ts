@@ -47,8 +47,6 @@ export class FakeNode {
   misbehave: Misbehaviour = () => {};
   /** Runs after each call has taken effect, so that a test can lose the answer. */
   misbehaveAfter: Misbehaviour = () => {};
-  /** The ids of the open sessions, in hex. */
-  readonly sessions = new Set<string>();
   /** Runs before each page of a scan, with its number in the stream. */
   beforePage: (page: number) => Promise<void> | void = () => {};
   pageSize = 3;
@@ -143,12 +141,6 @@ export class FakeNode {
     return answer.found ? answer : undefined;
   }
 
-  forgetSessions(): void {
-    for (const id of this.sessions)
-      void this.call("closeSession", { sessionId: Buffer.from(id, "hex") });
-    this.sessions.clear();
-  }
-
   async *pages(request: ScanRequest): AsyncGenerator<ScanResponse, void> {
     yield* this.#memory.scan({ ...request, pageSize: this.pageSize }, NEVER);
   }
@@ -191,16 +183,8 @@ function kvService(self: () => FakeNode): KvServiceImplementation {
     txn: missing,
     watch: missing,
     openSession: (request, context) =>
-      self().enter("openSession", context, async () => {
-        const answer = await self().call("openSession", request);
-        self().sessions.add(hex(answer.sessionId));
-        return answer;
-      }),
-    closeSession: ({ sessionId }, context) =>
-      self().enter("closeSession", context, () => {
-        self().sessions.delete(hex(sessionId));
-        return self().call("closeSession", { sessionId });
-      }),
+      self().enter("openSession", context, () => self().call("openSession", request)),
+    closeSession: missing,
   };
 }
 
@@ -236,8 +220,4 @@ function clusterService(self: () => FakeNode): ClusterServiceImplementation {
     hello: missing,
     join: missing,
   };
-}
-
-function hex(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString("hex");
 }

@@ -2,20 +2,15 @@
  * Helpers for tests against real sockets. Their nodes and clients are shut down after each test.
  */
 
-import { resolveValues } from "@titan/kv-common";
 import { freeAddress } from "@titan/platform";
 import { afterEach } from "vitest";
-import { KvClient } from "../../src/features/client/kv-client.js";
-import { share } from "../../src/features/view/share.js";
 import {
   type ClientError,
   type ClientOptions,
   isClientError,
   TitanClient,
 } from "../../src/index.js";
-import { resolveOptions } from "../../src/model/options.js";
-import { type ClientPorts, systemClock, systemRandom } from "../../src/model/ports.js";
-import { createGrpcTransport } from "../../src/transport/grpc-transport.js";
+import type { ClientPorts } from "../../src/model/ports.js";
 import { FakeNode } from "./fake-node.js";
 
 /** Retries without long waits. */
@@ -54,28 +49,6 @@ export function clientOf(
 ) {
   const patience = ports.clock === undefined ? LONG_TIMEOUT : {};
   const client = new TitanClient({ endpoints, retry: FAST, ...patience, ...options }, ports);
-  afterTest(() => client.close());
-  return client;
-}
-
-/** As {@link clientOf}, for a client that has the cluster open its sessions, as the fetch client does. */
-export function openingClientOf(
-  endpoints: string[],
-  options: ClientOptions<"string", "string"> = {},
-  { clock = systemClock, random = systemRandom, transport }: Partial<ClientPorts> = {},
-): TitanClient {
-  const resolved = {
-    ...resolveOptions({ endpoints, retry: FAST, ...LONG_TIMEOUT, ...options }),
-    opensSessions: true,
-    sessionsAreOptional: options.exactlyOnce === undefined,
-  };
-  transport ??= createGrpcTransport(resolved, clock);
-  const client = new KvClient<string, string>(share(resolved, { clock, random, transport }), {
-    values: resolveValues("string") as never,
-    keys: "string",
-    keyspace: "",
-    closesConnections: true,
-  });
   afterTest(() => client.close());
   return client;
 }

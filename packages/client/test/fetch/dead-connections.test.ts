@@ -1,14 +1,10 @@
 /** The fetch client with its defaults, on a pool whose connections have died while idle. */
-import { OpenSessionResponse } from "@titan/proto";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { toFrame } from "../../src/fetch/frames.js";
 import { TitanClient } from "../../src/fetch/index.js";
 import { Liveness } from "../../src/fetch/liveness.js";
 
 const OK = toFrame(Buffer.from("grpc-status:0\r\n")).fill(0x80, 0, 1);
-const SESSION = OpenSessionResponse.encode(
-  OpenSessionResponse.create({ sessionId: new Uint8Array(16) }),
-).finish();
 
 beforeEach(() => {
   vi.useFakeTimers();
@@ -26,7 +22,7 @@ async function afterIdling(dead: number, death: string) {
       if (death === "reset") throw new TypeError("fetch failed");
       await new Promise(() => {});
     }
-    const body = Buffer.concat([toFrame(to.endsWith("/OpenSession") ? SESSION : Buffer.of()), OK]);
+    const body = Buffer.concat([toFrame(Buffer.of()), OK]);
     return new Response(body, {
       headers: { "content-type": "application/grpc-web+proto", "titan-cluster-id": "c0" },
     });

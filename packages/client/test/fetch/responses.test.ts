@@ -1,7 +1,7 @@
 /** What the fetch client makes of each response that a node, a proxy or the network can give. */
 
 import { ManualClock } from "@titan/platform/testing";
-import { GetResponse, OpenSessionRequest, OpenSessionResponse, PutResponse } from "@titan/proto";
+import { GetResponse, PutResponse } from "@titan/proto";
 import * as fc from "fast-check";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { toFrame } from "../../src/fetch/frames.js";
@@ -12,6 +12,7 @@ const GRPC_WEB = { "content-type": "application/grpc-web+proto", "titan-cluster-
 const trailer = (text: string) => toFrame(Buffer.from(text)).fill(0x80, 0, 1);
 const OK = trailer("grpc-status:0\r\n");
 const STORED = toFrame(PutResponse.encode(PutResponse.create({ revision: 7 })).finish());
+const EMPTY = toFrame(Buffer.of());
 const FOUND = toFrame(
   GetResponse.encode(GetResponse.create({ found: true, value: Buffer.from("v") })).finish(),
 );
@@ -36,7 +37,7 @@ function refusal(status: number, reason: string): Response {
   );
 }
 
-/** A client that gets these responses in turn, opens no session, and retries without a pause. */
+/** A client that gets these responses in turn, gives writes no ID, and retries without a pause. */
 function answered(
   responses: (Response | Error)[],
   options: Partial<ClientOptions<"string", "string">> = {},
@@ -161,11 +162,10 @@ test.each([
 ])(
   "a slow, refused write is %s if its parallel attempt has that outcome",
   async (outcome, second) => {
-    const session = OpenSessionResponse.create({ sessionId: new Uint8Array(16) });
     const puts: ((response: Response) => void)[] = [];
     const fetch = async (to: string): Promise<Response> => {
       if (to.endsWith("/Put")) return new Promise((resolve) => void puts.push(resolve));
-      return frames(toFrame(OpenSessionResponse.encode(session).finish()), OK);
+      return frames(EMPTY, OK);
     };
     const clock = new ManualClock();
     const put = new TitanClient({ url, fetch }, { clock }).put("k", "v");
@@ -193,13 +193,20 @@ test.each([
   ["403", () => page(403)],
   ["400", () => page(400)],
   ["a bare gRPC status", () => frames(trailer("grpc-status:5\r\n"))],
-])("a write is sent without a session after %s, unless exactlyOnce is set", async (_, refuse) => {
-  const responses = () => [refuse(), page(502), frames(STORED, OK)];
-  const { client, methods } = answered(responses(), { exactlyOnce: undefined });
-  await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "unknown" });
-  expect(methods()).toEqual(["OpenSession", "Put"]);
-  const strict = answered(responses(), { exactlyOnce: true }).client;
-  await expect(strict.put("k", "v")).rejects.toMatchObject({ outcome: "not-applied" });
+])("a write has an ID although a gateway withholds the time with %s", async (_, refuse) => {
+  const { client, sent, methods } = answered([refuse(), frames(STORED, OK)], { exactlyOnce: true });
+  expect(await client.put("k", "v")).toEqual({ revision: 7 });
+  expect(methods()).toEqual(["GetClusterMap", "Put"]);
+  expect(sent[1]?.headers.has("titan-request-id")).toBe(false);
+});
+
+test("a write is not sent if a node refuses to tell the time", async () => {
+  const { client } = answered([refusal(13, "INTERNAL"), frames(STORED, OK)], { exactlyOnce: true });
+  await expect(client.put("k", "v")).rejects.toMatchObject({
+    code: "CLIENT_INTERNAL",
+    outcome: "not-applied",
+    message: expect.stringContaining("no session for the write"),
+  });
 });
 
 test.each([
@@ -209,7 +216,7 @@ test.each([
   let sent = 0;
   const fetch = async (to: string): Promise<Response> => {
     if (to.endsWith("/Put")) sent += 1;
-    const response = frames(toFrame(Buffer.of()), OK);
+    const response = frames(EMPTY, OK);
     response.headers.delete("titan-cluster-id");
     return response;
   };
@@ -246,39 +253,8 @@ test.each([
   expect(await put.catch((error: unknown) => error)).toMatchObject({ outcome });
 });
 
-test("a session that covers only some of a primary's shards is not extended on its promoted standby", async () => {
-  let cluster = "primary";
-  const extended: boolean[] = [];
-  const fetch = async (to: string, { body }: RequestInit): Promise<Response> => {
-    let response = frames(to.endsWith("/Put") ? STORED : FOUND, OK);
-    if (to.endsWith("/OpenSession")) {
-      const { extend } = OpenSessionRequest.decode((body as Uint8Array).subarray(5));
-      if (cluster === "standby") extended.push(extend !== undefined);
-      const partial = { shards: [{ start: "0".repeat(16), open: cluster === "standby" }] };
-      const session = OpenSessionResponse.create({ sessionId: Buffer.from(cluster), partial });
-      const opened = frames(toFrame(OpenSessionResponse.encode(session).finish()), OK);
-      response = extend === undefined ? opened : refusal(9, "CLUSTER_STATE");
-    }
-    response.headers.set("titan-cluster-id", cluster);
-    if (cluster === "standby") response.headers.set("titan-promoted-from", "primary");
-    return response;
-  };
-  const client = new TitanClient({ url, fetch });
-  await expect(client.put("k", "v")).rejects.toMatchObject({ reason: "CLUSTER_STATE" });
-  cluster = "standby";
-  await client.get("k");
-  await client.put("k", "v");
-  expect(extended).toEqual([false]);
-});
-
 test("during an outage, later writes wait for a probe and so are known not to be applied", async () => {
-  const responses = [
-    page(503),
-    page(503),
-    page(503),
-    frames(toFrame(Buffer.of()), OK),
-    frames(STORED, OK),
-  ];
+  const responses = [page(503), page(503), page(503), frames(EMPTY, OK), frames(STORED, OK)];
   const { client, methods } = answered(responses, { retry: { maxAttempts: 2 } });
   await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "unknown" });
   await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "not-applied", attempts: 2 });
@@ -308,17 +284,25 @@ describe.each([
   });
 
   test("writes have an ID, and a temporary refusal makes their outcome unknown", async () => {
-    const session = OpenSessionResponse.create({ sessionId: new Uint8Array(16) });
-    const opened = frames(toFrame(OpenSessionResponse.encode(session).finish()), OK);
-    const responses = [opened, refusal(14, "NO_LEADER"), refusal(3, "KEY_TOO_LARGE")];
+    const responses = [frames(EMPTY, OK), refusal(14, "NO_LEADER"), refusal(3, "KEY_TOO_LARGE")];
     const { client, methods } = answered(responses, {
       retry: { maxAttempts: 1 },
       exactlyOnce: undefined,
     });
     await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "unknown" });
     await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "not-applied" });
-    expect(methods()).toEqual(["OpenSession", "Put", "Put"]);
+    expect(methods()).toEqual(["GetClusterMap", "Put", "Put"]);
   });
+
+  test.each(["SESSION_EXPIRED", "WRONG_CLUSTER"])(
+    "a write that is refused with %s is unknown, and gets no other ID",
+    async (reason) => {
+      const responses = [frames(EMPTY, OK), refusal(9, reason), frames(STORED, OK)];
+      const { client, methods } = answered(responses, { exactlyOnce: true });
+      await expect(client.put("k", "v")).rejects.toMatchObject({ outcome: "unknown" });
+      expect(methods()).toEqual(["GetClusterMap", "Put"]);
+    },
+  );
 
   test("a refused write without an ID is still retried, and its outcome is unknown", async () => {
     const responses = [refusal(14, "QUORUM_UNAVAILABLE"), refusal(3, "KEY_TOO_LARGE")];
@@ -332,7 +316,7 @@ describe.each([
     [6, "KEYSPACE_EXISTS", "unknown"],
     [3, "FIELD_INVALID", "not-applied"],
   ])("an administrative call refused with %i %s is %s", async (status, reason, outcome) => {
-    const { client } = answered([frames(toFrame(Buffer.of()), OK), refusal(status, reason)], {
+    const { client } = answered([frames(EMPTY, OK), refusal(status, reason)], {
       retry: { maxAttempts: 1 },
     });
     await expect(client.admin.createKeyspace("a")).rejects.toMatchObject({ reason, outcome });
@@ -375,15 +359,9 @@ test.each([
   ["is over a quota", () => refusal(8, "QUOTA_EXCEEDED")],
   ["has an expired session", () => refusal(9, "SESSION_EXPIRED")],
 ])("a put from a failed joint request has an unknown outcome if its copy %s", async (_, refuse) => {
-  const opened = OpenSessionResponse.create({ sessionId: new Uint8Array(16) });
   const keys = ["a", "b", "c", "d"];
   const { client, methods } = answered(
-    [
-      frames(toFrame(OpenSessionResponse.encode(opened).finish()), OK),
-      frames(STORED, OK),
-      frames(trailer("grpc-status:8")),
-      ...keys.map(refuse),
-    ],
+    [frames(EMPTY, OK), frames(STORED, OK), frames(trailer("grpc-status:8")), ...keys.map(refuse)],
     { exactlyOnce: true },
   );
   await client.put("first", "v");
