@@ -264,7 +264,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       name: "aborted-write-counts-as-not-applied",
       file: "packages/client/src/call/attempts.ts",
       before: 'phase === "sent" && this.#policy.writes',
-      after: 'phase === "sent" && this.#policy.writes && end?.kind !== "aborted"',
+      after: 'phase === "sent" && this.#policy.writes && this.#scope.end?.kind !== "aborted"',
       needs: ["ledger", "overload"],
     },
   ]),

@@ -1,5 +1,6 @@
 /**
- * Decides where each try of a call goes, whether there is another, and what error ends the call.
+ * Counts the tries of a call, and decides whether there is another and what outcome the call has.
+ * `route-choice.ts` says where a try goes, and `call-errors.ts` words the errors.
  *
  * - Temporary failures are retried until the deadline, or `maxAttempts` times.
  * - A retry of a call that reached a server takes a token from the retry budget.
@@ -10,21 +11,16 @@
  * a hedged try that runs in parallel with a slow one. The call's *scope* holds its deadline and abort
  * signal. A node is *fit* if it answers health probes and is in contact with its cluster.
  */
-import { equalJitterMs, fullJitterMs, reasonOf } from "@titan/platform";
-import { Consistency, type GetRequest } from "@titan/proto";
+import { equalJitterMs, fullJitterMs } from "@titan/platform";
 import type { CallScope } from "../model/call-scope.js";
-import {
-  abortedError,
-  ClientError,
-  type ClientErrorInit,
-  closedError,
-  type Outcome,
-} from "../model/errors.js";
+import type { ClientError, Outcome } from "../model/errors.js";
 import { type Clock, type Logger, type Random, RpcFailure } from "../model/ports.js";
-import { ConnectFailure, type EndpointPool, type Route } from "../routing/endpoint-pool.js";
+import type { EndpointPool, Route } from "../routing/endpoint-pool.js";
 import type { LeaderRoutes } from "../routing/leader-routes.js";
 import { classifyFailure, type RetryPolicy, toClientError } from "../transport/failure-mapping.js";
 import type { RetryBudget } from "./backoff.js";
+import { defectError, endedError, type Phase, unconnectedError } from "./call-errors.js";
+import { chooseRoute, type Destination, needsProbe } from "./route-choice.js";
 
 /** A server counts as silent after this time or this share of the timeout, whichever is less. */
 const SILENT_MS = 500;
@@ -34,13 +30,6 @@ const SILENT_SHARE = 0.25;
  * a second per this many, which suffices at 256 kbit/s.
  */
 const UPLOAD_BYTES_PER_SECOND = 32 * 1024;
-/** A node that has not been heard for this long is probed before it gets a call. */
-const TRUST_MS = 1_000;
-/**
- * A shorter limit for quorum writes that cannot be resent elsewhere, since no election would unblock
- * them.
- */
-const QUORUM_TRUST_MS = 250;
 /** A try waits for the probes of at most this many nodes. */
 const MAX_CHECKS = 4;
 /** How many parallel tries through a load balancer may themselves be repeated without a longer wait. */
@@ -64,33 +53,6 @@ export interface CallContext {
     readonly baseMs: number;
     readonly maxMs: number;
   };
-}
-
-/** Where a call should go. Without a target or a key, any endpoint will do. */
-export interface Destination {
-  /** The only address that may take the call. Connecting to it is tried once. */
-  readonly target?: string | undefined;
-  /** The call prefers the leader of this key's shard. */
-  readonly key?: Uint8Array | undefined;
-  /** The key is in a quorum keyspace, so any of its replicas will do. */
-  readonly isQuorum?: boolean;
-  /** Set for a read that any replica serves without its peers. */
-  readonly stale?: { readonly key: Uint8Array | undefined } | undefined;
-  /** The call goes here if this address is connected and fit, until a try fails. */
-  readonly prefers?: string | undefined;
-  /** These addresses were silent, so any other is preferred. */
-  readonly besides?: readonly string[];
-  /** A lower limit on tries, for a caller that does its own retrying. */
-  readonly maxAttempts?: number;
-}
-
-/** The `stale` of a request's destination. A read with a bound on its age may need the leader. */
-export function staleReadOf({
-  key,
-  read,
-}: Partial<Pick<GetRequest, "key" | "read">>): Destination["stale"] {
-  const isBounded = read !== undefined && (read.maxStalenessMs > 0 || read.atLeast.length > 0);
-  return read?.consistency === Consistency.STALE && !isBounded ? { key } : undefined;
 }
 
 export class Attempts {
@@ -203,7 +165,10 @@ export class Attempts {
         context.routes.timedOut(route);
       throw this.ended("sent", endpoint);
     }
-    if (!(error instanceof RpcFailure)) throw this.#defect(error, endpoint);
+    if (!(error instanceof RpcFailure)) {
+      const outcome = this.#outcomeWith(this.#policy.writes ? "unknown" : "not-applied");
+      throw defectError(error, { outcome, endpoint, attempts: this.#count });
+    }
 
     const verdict = classifyFailure(error, this.#policy);
     // A scan cancels a try that it abandons, and that failure does not mean that the connection is
@@ -427,39 +392,13 @@ export class Attempts {
   }
 
   /** Makes the error of a call that timed out, was aborted or was closed in this phase. */
-  ended(
-    phase: "queued" | "connecting" | "opening" | "pausing" | "sent",
-    endpoint?: string,
-  ): ClientError {
-    const { end } = this.#scope;
+  ended(phase: Phase, endpoint?: string): ClientError {
     const sent = phase === "sent" && this.#policy.writes;
     const outcome = this.#outcomeWith(sent ? "unknown" : "not-applied");
-    const init = { outcome, endpoint, attempts: this.#count, cause: end?.cause ?? this.#last };
-    if (end?.kind === "closed") return closedError(init);
-    return end?.kind === "aborted" ? abortedError(init) : this.#timedOut(phase, init);
-  }
-
-  #timedOut(phase: string, init: Omit<ClientErrorInit, "code" | "message">): ClientError {
-    const within = `within ${this.#scope.statedTimeoutMs} ms`;
-    if (phase === "sent") {
-      const before = this.#last === undefined ? "" : `; previous attempt: ${this.#last.message}`;
-      const message = `${init.endpoint ?? "the server"} did not answer ${within}${before}`;
-      // A node that answers late sends no timeout error, so the client supplies that error's details.
-      const { reason, metadata } = this.#policy.answersLate
-        ? { reason: "TIMED_OUT", metadata: { outcome: init.outcome } }
-        : (this.#last ?? {});
-      const why = { reason, ...(metadata && { metadata }) };
-      return new ClientError({ ...init, ...why, code: "CLIENT_TIMEOUT", message });
-    }
-    const { suffix: why, metadata } = this.#context.pool.problem();
-    if (phase === "queued") {
-      const message = `not started ${within}: too many concurrent calls${why}`;
-      return new ClientError({ ...init, code: "CLIENT_TIMEOUT", message, metadata });
-    }
-    if (this.#last !== undefined) return this.#last;
-    const missing = phase === "opening" ? "no session for the write" : "no connection";
-    const message = `${missing} ${within}${why}`;
-    return new ClientError({ ...init, code: "CLIENT_UNAVAILABLE", message, metadata });
+    const { answersLate = false } = this.#policy;
+    const { pool } = this.#context;
+    const call = { scope: this.#scope, phase, pool, last: this.#last, answersLate };
+    return endedError(call, { outcome, endpoint, attempts: this.#count });
   }
 
   /** Whether the server has sent nothing since this try began, and for at least half of the timeout. */
@@ -478,20 +417,11 @@ export class Attempts {
   }
 
   #choose(): Route | undefined {
-    const { target, key, besides, isQuorum, stale } = this.#destination;
-    if (target !== undefined) return undefined;
-    const { routes, pool } = this.#context;
-    const preferred = this.#prefers === undefined ? undefined : pool.routeIfUp(this.#prefers);
-    if (preferred !== undefined) return preferred;
-    if (stale !== undefined && this.#last === undefined)
-      return routes.currentForStale(stale.key, besides);
-    return isQuorum ? routes.currentReplica(key, besides) : routes.current(key, besides);
+    return chooseRoute(this.#context, this.#destination, this.#prefers, this.#last !== undefined);
   }
 
   #isInDoubt(route: Route): boolean {
-    if (this.#destination.target !== undefined) return false;
-    const trustMs = this.isQuorum && !this.mayOverlap ? QUORUM_TRUST_MS : TRUST_MS;
-    return this.#context.routes.health.isInDoubt(route, trustMs);
+    return needsProbe(this.#context.routes, route, this.#destination, this.mayOverlap);
   }
 
   /** Connects or probes as necessary, beginning with the route that was chosen. */
@@ -520,27 +450,13 @@ export class Attempts {
       } catch (error) {
         if (this.#scope.end !== undefined) throw this.ended("connecting");
         this.#count += 1;
-        this.#last = this.#unconnected(error);
+        const outcome = this.#outcomeWith("not-applied");
+        this.#last = unconnectedError(error, { outcome, endpoint: target, attempts: this.#count });
         // All calls share the pool's back-off for connecting, so this takes no pause or token.
         const mayRetry = target === undefined && this.#count < this.#maxAttempts;
         if (!mayRetry || pool.isClosed || pool.isElsewhere) throw this.#last;
       }
     }
-  }
-
-  #unconnected(cause: unknown): ClientError {
-    const outcome = this.#outcomeWith("not-applied");
-    const init = { outcome, endpoint: this.#destination.target, attempts: this.#count, cause };
-    if (cause instanceof ConnectFailure && cause.wrongCluster !== undefined) {
-      return cause.wrongCluster.toClientError(init);
-    }
-    const metadata = cause instanceof ConnectFailure ? cause.failedLayer : undefined;
-    return new ClientError({
-      ...init,
-      code: "CLIENT_UNAVAILABLE",
-      message: reasonOf(cause),
-      metadata,
-    });
   }
 
   async #wait(delayMs: number): Promise<void> {
@@ -554,17 +470,5 @@ export class Attempts {
   #outcomeWith(outcome: Outcome): Outcome {
     this.#uncertain ||= outcome === "unknown";
     return this.#uncertain || this.#copies > 0 ? "unknown" : "not-applied";
-  }
-
-  /** Wraps an error that the transport should never throw. */
-  #defect(cause: unknown, endpoint: string): ClientError {
-    return new ClientError({
-      code: "CLIENT_INTERNAL",
-      outcome: this.#outcomeWith(this.#policy.writes ? "unknown" : "not-applied"),
-      message: `${endpoint}: ${reasonOf(cause)}`,
-      endpoint,
-      attempts: this.#count,
-      cause,
-    });
   }
 }

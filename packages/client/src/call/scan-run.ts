@@ -13,9 +13,10 @@ import { type CallScope, nothing, ScopeEnd, takesScopes } from "../model/call-sc
 import { notApplied } from "../model/errors.js";
 import type { Route } from "../routing/endpoint-pool.js";
 import { connectionLost } from "../transport/failure-mapping.js";
-import { Attempts, staleReadOf } from "./attempts.js";
+import { Attempts } from "./attempts.js";
 import type { Caller } from "./caller.js";
 import { READ } from "./retry-policies.js";
+import { staleReadOf } from "./route-choice.js";
 import type { ScanSlots, SlotHolder } from "./scan-slots.js";
 
 const LATE = "timed out waiting for the next page";
