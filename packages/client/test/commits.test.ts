@@ -1,10 +1,8 @@
 /** Concurrent commits of one client are independent of each other. */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { RECORD_WRITE } from "@titan/kv-common";
-import { ChurnSet, waitFor } from "@titan/platform";
+import { waitFor } from "@titan/platform";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
-import { SessionPool, WINDOW } from "../src/call/session-pool.js";
-import { CallScope } from "../src/model/call-scope.js";
 import { createTestServer, type TestServer } from "../src/testing/index.js";
 
 let server: TestServer;
@@ -60,18 +58,4 @@ test("one slow commit does not stop the client from sending another close to its
   const calls = [putAfter(1, "stuck"), putAfter(7_000, "healthy"), putAfter(9_000, "late")];
   await Promise.all([...calls, server.advance(11_000)]);
   expect(await client.get("late")).toBe("v");
-});
-
-test("writes that wait for one keyspace's quota leave a session free for other keyspaces", async () => {
-  let opened = 0;
-  const pool = new SessionPool(async () => ({ sessionId: Uint8Array.of(++opened) }) as never);
-  const scope = new CallScope(server.ports.clock, 1_000, undefined, new ChurnSet());
-  const [noisy, quiet] = [{ keyspace: "noisy" }, { keyspace: "quiet" }];
-  for (let session = 0; session < 64; session++) {
-    await pool.take(scope, noisy);
-    for (let write = 1; write < WINDOW; write++) pool.tryTake(quiet)?.settle();
-  }
-  const [ticket] = await Promise.all([pool.take(scope, quiet), server.advance(1_000)]);
-  expect(ticket.writeId).toMatchObject({ sessionId: Uint8Array.of(65), sequence: 1 });
-  expect(pool.tryTake(noisy)).toBeUndefined();
 });

@@ -3,7 +3,7 @@
  * request, so a refused stamp would leave a write's outcome unknown (docs/internals/sessions.md). The
  * answer also tells the connection to which cluster the write will go.
  */
-import { type CallScope, nothing } from "../model/call-scope.js";
+import type { CallScope } from "../model/call-scope.js";
 import { isClientError, withOutcome } from "../model/errors.js";
 import { WITHOUT_WAITING } from "../routing/cluster-identity.js";
 import { Attempts, type CallContext } from "./attempts.js";
@@ -29,6 +29,8 @@ interface Moment {
 interface Question {
   readonly sinceMs: number;
   readonly ended: Promise<void>;
+  /** Why it has failed, unless the write that asked has ended first. */
+  failure?: { readonly error: unknown };
 }
 
 export class ClusterTime {
@@ -55,30 +57,42 @@ export class ClusterTime {
   }
 
   /**
-   * Waits for another write's question, and asks by itself if that brings no answer.
+   * Shares the answer or the failure of another write's question. If that write ends first, one of
+   * those that wait asks in its place.
    * @throws ClientError the error of the write, which has not been sent
    */
   async learn(write: CallScope, attempts: Attempts): Promise<void> {
     try {
-      if (this.#question !== undefined) await this.#waitFor(this.#question, write);
-      if (this.isKnown) return;
-      const asking = this.#ask(write);
-      const ended = asking.catch(nothing).then(() => {
-        if (this.#question?.ended === ended) this.#question = undefined;
-      });
-      this.#question = { sinceMs: this.#context.clock.monotonicMs(), ended };
-      await asking;
+      while (!this.isKnown) {
+        const question = this.#question;
+        if (question === undefined || this.#mayHaveVanished(question))
+          return await this.#begin(write);
+        await (this.#isolatesCalls ? write.sleep(POLL_MS) : write.race(question.ended));
+        if (question.failure !== undefined) throw question.failure.error;
+      }
     } catch (error) {
       if (!isClientError(error)) throw write.end === undefined ? error : attempts.ended("opening");
       throw withOutcome(error, "not-applied", `no session for the write: ${error.message}`);
     }
   }
 
-  async #waitFor(question: Question, write: CallScope): Promise<void> {
-    if (!this.#isolatesCalls) return write.race(question.ended);
-    const endMs = question.sinceMs + MAX_POLLING_MS;
-    while (this.#question === question && write.clock.monotonicMs() < endMs)
-      await write.sleep(POLL_MS);
+  #mayHaveVanished({ sinceMs }: Question): boolean {
+    return this.#isolatesCalls && this.#context.clock.monotonicMs() - sinceMs >= MAX_POLLING_MS;
+  }
+
+  #begin(write: CallScope): Promise<void> {
+    const asking = this.#ask(write);
+    const ended = asking
+      .catch((error: unknown) => {
+        const isOverdue = isClientError(error) && error.code === "CLIENT_TIMEOUT";
+        if (write.end === undefined && !isOverdue) question.failure = { error };
+      })
+      .then(() => {
+        if (this.#question === question) this.#question = undefined;
+      });
+    const question: Question = { sinceMs: this.#context.clock.monotonicMs(), ended };
+    this.#question = question;
+    return asking;
   }
 
   async #ask(write: CallScope): Promise<void> {

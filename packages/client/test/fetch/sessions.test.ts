@@ -91,6 +91,31 @@ test("a write asks by itself if the one that it waits for is aborted", async () 
   expect(cluster.methods).toEqual([TIME, TIME, "Put"]);
 });
 
+test("only one of many writes asks in place of one that is aborted", async () => {
+  const { cluster, client } = start();
+  cluster.intercept = () => (cluster.methods.length === 1 ? new Promise(() => {}) : undefined);
+  const stop = new AbortController();
+  const first = client.put("a", "", { signal: stop.signal }).catch(() => undefined);
+  const others = ["b", "c", "d"].map((key) => client.put(key, ""));
+  await nextIteration();
+  stop.abort();
+  await Promise.all([first, ...others]);
+  expect(cluster.methods).toEqual([TIME, TIME, "Put", "Put", "Put"]);
+});
+
+test("in an outage, many writes send no more questions than one, and share its failure", async () => {
+  const failAll = async (keys: string[]): Promise<string[]> => {
+    const { clock, cluster, client } = start();
+    cluster.intercept = () => new Response("", { status: 503 });
+    const results = Promise.allSettled(keys.map((key) => client.put(key, "")));
+    for (let step = 0; step < 400; step += 1) await nextIteration().then(() => clock.advance(100));
+    const reason = { code: "CLIENT_UNAVAILABLE", outcome: "not-applied" };
+    expect(await results).toMatchObject(keys.map(() => ({ reason })));
+    return cluster.methods;
+  };
+  expect(await failAll(["a", "b", "c"])).toEqual(await failAll(["a"]));
+});
+
 test("in a Worker, writes share a question too, but outlast a request that has vanished", async () => {
   vi.stubGlobal("WebSocketPair", {});
   const { clock, cluster, client } = start();
