@@ -2,8 +2,9 @@
  * A connection after its handshake. It carries records and keep-alives (*beats*) in both
  * directions.
  *
- * All records sent in one callback of the event loop go out in one write. While a write is in
- * progress, further records are queued. The sender must limit that queue by checking `queuedBytes`.
+ * A frame is written at once, and other records at the end of the event loop's callback. While a write
+ * is in progress, further records are queued for the next one. The sender must limit that queue by
+ * checking `queuedBytes`.
  *
  * Instead of a keep-alive, the end that dialled may propose a *rest*, which is a pause of the
  * keep-alives. Once the other end has confirmed it, neither end sends or expects keep-alives until
@@ -128,6 +129,11 @@ export class TcpConnection {
     this.#hasProposedRest = kind === RECORD_KIND.rest;
     this.#waiting.push({ kind, body });
     this.#waitingBytes += body.length + WAITING_RECORD_BYTES;
+    if (kind === RECORD_KIND.frame) {
+      // A frame is a batch already, and its receiver can work while this process finishes its turn.
+      this.#flush();
+      return;
+    }
     if (this.#isFlushDue || this.#isWriting) return;
     this.#isFlushDue = true;
     process.nextTick(this.#onFlushDue);
