@@ -23,7 +23,6 @@ import { MinorityPacer } from "./minority-pacer.js";
 import type { DropReason, HostObserver } from "./observer.js";
 import type { ResolvedHostOptions } from "./options.js";
 import { FlushTimer, Outbox } from "./outbox.js";
-import { PassScheduler } from "./pass-scheduler.js";
 import { PeerRanking } from "./peer-ranking.js";
 import type { GroupLogs, HostPorts } from "./ports.js";
 import { ProcessHold } from "./process-hold.js";
@@ -58,7 +57,6 @@ export class HostEngine implements GroupHost {
   readonly ranking = new PeerRanking();
   /** Bytes of the proposals that wait for a pass, over all groups. */
   readonly budget: ByteBudget;
-  readonly passes: PassScheduler;
   readonly outbox: Outbox;
   readonly noticeTimer: FlushTimer;
   readonly probeTimer: FlushTimer;
@@ -78,6 +76,7 @@ export class HostEngine implements GroupHost {
   readonly #backlogs = new Backlogs(this);
   /** The groups whose `isDirty` is set, in the order in which they will run. */
   #dirty: HostedGroup[] = [];
+  #isScheduled = false;
   #isInPass = false;
   #isRunning = true;
 
@@ -92,7 +91,6 @@ export class HostEngine implements GroupHost {
     this.transport = transport;
     this.files = files;
     this.budget = new ByteBudget(options.maxQueuedProposalBytes);
-    this.passes = new PassScheduler(ports, () => this.#runPass());
     this.outbox = new Outbox(transport, options.maxFrameBytes, this.observer);
     this.noticeTimer = new FlushTimer(clock, this.outbox);
     this.probeTimer = new FlushTimer(clock, this.outbox);
@@ -149,7 +147,6 @@ export class HostEngine implements GroupHost {
     if (this.groups.get(group.id) === group) this.groups.delete(group.id);
     this.#dirty = this.#dirty.filter((other) => other !== group);
     group.isDirty = false;
-    this.passes.forget(group);
     this.writer.drop(group.id);
   }
 
@@ -161,7 +158,6 @@ export class HostEngine implements GroupHost {
     }
     this.#inbox.push({ from, frame });
     this.inboxBytes += frame.length;
-    this.passes.noteFrame();
     this.wake();
   }
 
@@ -215,7 +211,12 @@ export class HostEngine implements GroupHost {
 
   /** Schedules a pass, unless one is scheduled. */
   wake(): void {
-    if (this.#isRunning) this.passes.request();
+    if (this.#isScheduled || !this.#isRunning) return;
+    this.#isScheduled = true;
+    this.ports.defer(() => {
+      this.#isScheduled = false;
+      this.#runPass();
+    });
   }
 
   #enqueue(group: HostedGroup): void {

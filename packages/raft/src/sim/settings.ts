@@ -59,8 +59,6 @@ export interface SimSettings {
   readonly group: GroupOptions;
   readonly compaction: CompactionOptions;
   readonly wal: RaftWalOptions;
-  /** Whether hosts have the port `deferPromptly`. */
-  readonly hasPromptPasses: boolean;
 }
 
 const KIB = 1024;
@@ -122,7 +120,6 @@ export function drawSettings(random: SeededRandom): SimSettings {
       maxBatchBytes: segmentBytes - KIB,
       cacheBytes: random.pick([0, 512, 64 * KIB]),
     },
-    hasPromptPasses: random.isChance(50),
   };
 }
 

@@ -2,16 +2,12 @@
  * A connection after its handshake. It carries records and keep-alives (*beats*) in both
  * directions.
  *
- * A frame is written at once, and other records at the end of the event loop's callback. While a write
- * is in progress, further records are queued for the next one. The sender must limit that queue by
- * checking `queuedBytes`.
+ * All records sent in one callback of the event loop go out in one write. While a write is in
+ * progress, further records are queued. The sender must limit that queue by checking `queuedBytes`.
  *
  * Instead of a keep-alive, the end that dialled may propose a *rest*, which is a pause of the
  * keep-alives. Once the other end has confirmed it, neither end sends or expects keep-alives until
  * the rest is over or any other record is sent.
- *
- * The end that accepted may send a *tag* (see `tcp-sharing.ts`). It has the form of a rest that nobody
- * has proposed, because that is the one record which a peer without tags ignores.
  */
 
 import type { Socket } from "node:net";
@@ -48,7 +44,6 @@ export interface TcpConnectionEvents {
    * this.
    */
   restMs?(): number;
-  onTag?(tag: number): void;
   /** Called once, and never synchronously from a method of the connection. */
   onClosed(reason: string): void;
 }
@@ -60,8 +55,6 @@ export interface TcpConnectionEvents {
 const WAITING_RECORD_BYTES = 64;
 const REST_BYTES = 4;
 const MAX_REST_MS = 60_000;
-/** Tags are below this number, and are sent with it added. */
-export const TAG_COUNT = 2 ** 31;
 
 export class TcpConnection {
   readonly peer: NodeId;
@@ -82,7 +75,6 @@ export class TcpConnection {
   #restBeats = 0;
   /** Whether the last record sent proposes a rest. */
   #hasProposedRest = false;
-  #skipsRest = false;
   #isPaused = false;
   /** Whether `onClosed` has been called. */
   #isClosed = false;
@@ -107,10 +99,6 @@ export class TcpConnection {
     this.#listen(agreed);
   }
 
-  get isEncrypted(): boolean {
-    return "encrypted" in this.#socket;
-  }
-
   /** Bytes that were sent and that the kernel has not taken yet. */
   get queuedBytes(): number {
     return this.#waitingBytes + this.#socket.writableLength;
@@ -129,20 +117,9 @@ export class TcpConnection {
     this.#hasProposedRest = kind === RECORD_KIND.rest;
     this.#waiting.push({ kind, body });
     this.#waitingBytes += body.length + WAITING_RECORD_BYTES;
-    if (kind === RECORD_KIND.frame) {
-      // A frame is a batch already, and its receiver can work while this process finishes its turn.
-      this.#flush();
-      return;
-    }
     if (this.#isFlushDue || this.#isWriting) return;
     this.#isFlushDue = true;
     process.nextTick(this.#onFlushDue);
-  }
-
-  sendTag(tag: number): void {
-    this.send(RECORD_KIND.rest, encodeRest(TAG_COUNT + tag));
-    // A peer without tags may mistake one for the confirmation of its rest, which this ends.
-    this.send(RECORD_KIND.beat, NO_BYTES);
   }
 
   /** Resolves once the kernel has taken all that was sent, or never will. */
@@ -166,9 +143,7 @@ export class TcpConnection {
   /** Sends a keep-alive if needed, and ends a silent connection. Call it every `keepAliveMs`. */
   beat(): void {
     if (this.isOver) return;
-    const allowedMs = this.#skipsRest ? 0 : (this.#events.restMs?.() ?? Infinity);
-    const restMs = Math.min(allowedMs, MAX_REST_MS);
-    this.#skipsRest = false;
+    const restMs = Math.min(this.#events.restMs?.() ?? Infinity, MAX_REST_MS);
     if (this.#restBeats > 0 && restMs > 0) {
       this.#restBeats -= 1;
       return;
@@ -190,11 +165,6 @@ export class TcpConnection {
   /** Ends a rest at once, which shows whether the other end is still there. */
   wake(): void {
     if (this.#restBeats > 0) this.send(RECORD_KIND.beat, NO_BYTES);
-  }
-
-  /** Makes the next `beat` end a rest, and propose none. */
-  skipRest(): void {
-    this.#skipsRest = true;
   }
 
   /** Ends the connection because of a fault, which is counted. */
@@ -225,12 +195,10 @@ export class TcpConnection {
       );
       return;
     }
-    const value = Buffer.from(body).readUInt32LE();
-    const restMs = Math.min(value, MAX_REST_MS);
+    const restMs = Math.min(Buffer.from(body).readUInt32LE(), MAX_REST_MS);
     const beats = restMs / this.#context.limits.keepAliveMs;
     if (this.#hasDialled) {
-      if (value >= TAG_COUNT) this.#events.onTag?.(value - TAG_COUNT);
-      else if (this.#hasProposedRest) this.#restBeats = Math.floor(beats);
+      if (this.#hasProposedRest) this.#restBeats = Math.floor(beats);
     } else if (this.queuedBytes === 0) {
       this.send(RECORD_KIND.rest, encodeRest(restMs));
       // The rest is a little longer at this end, so that the next proposal arrives before a
@@ -267,8 +235,6 @@ export class TcpConnection {
   #onData(chunk: Buffer): void {
     if (this.isOver) return;
     this.#silentBeats = 0;
-    // The other end expects keep-alives from the start of a record, however long that takes to arrive.
-    this.#restBeats = 0;
     this.#context.traffic.bytesReceived += chunk.length;
     const fault = this.#reader.push(chunk);
     if (fault !== undefined) this.fail(fault, `malformed record: ${fault}`);

@@ -1,6 +1,6 @@
 /**
- * The connection for frames that this end dials to one peer, and dials again with exponential
- * back-off whenever it is lost. The peer is up while it lasts, even if frames go on the peer's.
+ * The connection for frames to one peer. This end dials it, and dials again with exponential
+ * back-off whenever it is lost.
  */
 
 import { backoffMs, reasonOf } from "@titan/platform";
@@ -11,12 +11,7 @@ import type { TcpContext } from "./tcp-options.js";
 import { RECORD_KIND } from "./tcp-record.js";
 import type { PeerAddress, PeerState } from "./transport.js";
 
-interface TcpLinkEvents {
-  onState(state: PeerState, reason?: string): void;
-  onTag(tag: number): void;
-  expectsFrames(connection: TcpConnection): boolean;
-  onFrame(frame: Uint8Array): void;
-}
+type OnState = (state: PeerState, reason?: string) => void;
 
 export class TcpLink {
   readonly peer: NodeId;
@@ -24,7 +19,7 @@ export class TcpLink {
   /** The last failure; undefined while the link is connected. */
   whyDown: string | undefined;
   readonly #context: TcpContext;
-  readonly #events: TcpLinkEvents;
+  readonly #onState: OnState;
   readonly #closed = new AbortController();
   #connection: TcpConnection | undefined;
   #cancelRedial: (() => void) | undefined;
@@ -33,11 +28,11 @@ export class TcpLink {
   #upSinceMs = 0;
   #peerLevel = 0;
 
-  constructor(context: TcpContext, peer: NodeId, address: PeerAddress, events: TcpLinkEvents) {
+  constructor(context: TcpContext, peer: NodeId, address: PeerAddress, onState: OnState) {
     this.peer = peer;
     this.address = address;
     this.#context = context;
-    this.#events = events;
+    this.#onState = onState;
     this.whyDown = `node ${peer} at ${address}: still connecting`;
   }
 
@@ -45,14 +40,18 @@ export class TcpLink {
     return this.#connection?.queuedBytes ?? 0;
   }
 
-  get arrivingBytes(): number {
-    return this.#connection?.arrivingBytes ?? 0;
-  }
-
-  /** The connection, while frames may be sent to the peer. */
-  get usable(): TcpConnection | undefined {
+  /** @returns false when the frame was dropped */
+  send(frame: Uint8Array): boolean {
     const connection = this.#connection;
-    return connection?.isOver === false && !this.#isPeerTooOld ? connection : undefined;
+    if (connection === undefined || connection.isOver || this.#isPeerTooOld) return false;
+    const { maxQueuedBytes } = this.#context.limits;
+    if (connection.queuedBytes + frame.length > maxQueuedBytes) {
+      this.#context.faults.add("queue-full", { peer: this.peer, address: this.address });
+      return false;
+    }
+    connection.send(RECORD_KIND.frame, frame);
+    this.#context.traffic.framesSent += 1;
+    return true;
   }
 
   /** Resets the back-off, because the peer has been seen alive. */
@@ -103,12 +102,11 @@ export class TcpLink {
   #onConnected(agreed: DialledSocket): void {
     this.#peerLevel = agreed.level;
     this.#upSinceMs = this.#context.clock.monotonicMs();
-    const { maxFrameBytes } = this.#context.limits;
-    const connection: TcpConnection = new TcpConnection(this.#context, agreed, {
-      maxBytes: (kind) =>
-        kind === RECORD_KIND.frame && this.#events.expectsFrames(connection) ? maxFrameBytes : -1,
-      onRecord: (_kind, frame) => this.#events.onFrame(frame),
-      onTag: (tag) => this.#events.onTag(tag),
+    this.#connection = new TcpConnection(this.#context, agreed, {
+      // No records are expected here, because the peer dials its own connection for the frames it
+      // sends.
+      maxBytes: () => -1,
+      onRecord: () => undefined,
       restMs: () => this.#context.restMs(this.peer, "frames"),
       onClosed: (reason) => {
         if (this.#closed.signal.aborted) return;
@@ -118,13 +116,12 @@ export class TcpLink {
         if (upMs >= limits.maxRedialMs) this.#failures = 0;
         this.#connection = undefined;
         this.whyDown = `node ${this.peer} at ${this.address}: disconnected (${reason})`;
-        this.#events.onState("down", reason);
+        this.#onState("down", reason);
         this.#onLost();
       },
     });
-    this.#connection = connection;
     this.whyDown = undefined;
-    this.#events.onState("up");
+    this.#onState("up");
   }
 
   #onLost(): void {

@@ -1,7 +1,7 @@
 /**
- * Manages all connections with one node: one for frames (batches of messages) that each end has
- * dialled, and one per stream. A node whose address is unknown is a *guest*: its connections are
- * accepted, and it is forgotten when the last one closes.
+ * Manages all connections with one node: one for outgoing frames (batches of messages), one for
+ * incoming frames, and one per stream. A node whose address is unknown is a *guest*: its
+ * connections are accepted, and it is forgotten when the last one closes.
  */
 
 import { hostLookups } from "@titan/platform/host-lookups";
@@ -14,7 +14,6 @@ import type { Hello, Purpose, Verdict } from "./tcp-handshake.js";
 import { TcpLink } from "./tcp-link.js";
 import type { TcpContext } from "./tcp-options.js";
 import { RECORD_KIND } from "./tcp-record.js";
-import { type ConnectionPair, TcpSharing } from "./tcp-sharing.js";
 import { TcpIncomingStream, TcpOutgoingStream } from "./tcp-stream.js";
 import type { OutgoingStream, PeerAddress, PeerState, TransportHandler } from "./transport.js";
 
@@ -26,7 +25,6 @@ export class TcpPeer {
   readonly #onGone: () => void;
   #link: TcpLink | undefined;
   #incoming: TcpConnection | undefined;
-  readonly #sharing: TcpSharing;
   readonly #outgoingStreams = new Set<TcpOutgoingStream>();
   readonly #incomingStreams = new Set<TcpIncomingStream>();
   /** Streams that are being dialled. */
@@ -39,25 +37,18 @@ export class TcpPeer {
     this.#context = context;
     this.#handler = handler;
     this.#onGone = onGone;
-    this.#sharing = new TcpSharing(context, id);
   }
 
   get isGuest(): boolean {
     return this.#link === undefined;
   }
 
-  get isSharing(): boolean {
-    return this.#sharing.isSharing;
-  }
-
-  /** Frames may wait on both connections after a change from one to the other. */
   get queuedBytes(): number {
-    if (this.#link === undefined) return 0;
-    return this.#link.queuedBytes + (this.#incoming?.queuedBytes ?? 0);
+    return this.#link?.queuedBytes ?? 0;
   }
 
   get arrivingBytes(): number {
-    return (this.#link?.arrivingBytes ?? 0) + (this.#incoming?.arrivingBytes ?? 0);
+    return this.#incoming?.arrivingBytes ?? 0;
   }
 
   get whyDown(): string | undefined {
@@ -79,35 +70,15 @@ export class TcpPeer {
     this.#link?.close();
     this.#reportDownLater("its address has changed");
     for (const stream of this.#outgoingStreams) stream.abort();
-    this.#link = new TcpLink(this.#context, this.id, address, {
-      onState: (state, reason) => {
-        this.#state = state;
-        if (state === "up") this.#offerSharing();
-        this.#handler.onPeerState(this.id, state, reason);
-      },
-      onTag: (tag) => {
-        const pair = this.#pair;
-        if (pair !== undefined) this.#sharing.onTag(tag, pair);
-      },
-      expectsFrames: (connection) => this.#sharing.expectsFrames(connection),
-      onFrame: (frame) => this.#onFrame(frame),
+    this.#link = new TcpLink(this.#context, this.id, address, (state, reason) => {
+      this.#state = state;
+      this.#handler.onPeerState(this.id, state, reason);
     });
     void this.#link.connect();
   }
 
-  /** @returns false when the frame was dropped */
   send(frame: Uint8Array): boolean {
-    const link = this.#link;
-    const dialled = link?.usable;
-    if (link === undefined || dialled === undefined) return false;
-    const { limits, faults, traffic } = this.#context;
-    if (this.queuedBytes + frame.length > limits.maxQueuedBytes) {
-      faults.add("queue-full", { peer: this.id, address: link.address });
-      return false;
-    }
-    this.#sharing.choose(dialled).send(RECORD_KIND.frame, frame);
-    traffic.framesSent += 1;
-    return true;
+    return this.#link?.send(frame) ?? false;
   }
 
   /** Sends keep-alives on all connections. */
@@ -185,22 +156,6 @@ export class TcpPeer {
     }
   }
 
-  get #pair(): ConnectionPair | undefined {
-    const dialled = this.#link?.usable;
-    const accepted = this.#incoming;
-    return dialled && accepted && { dialled, accepted };
-  }
-
-  #offerSharing(): void {
-    const pair = this.#pair;
-    if (pair !== undefined) this.#sharing.onPair(pair);
-  }
-
-  #onFrame(frame: Uint8Array): void {
-    this.#context.traffic.framesReceived += 1;
-    this.#handler.onFrame(this.id, frame);
-  }
-
   #reportDownLater(reason: string): void {
     if (this.#state === "down") return;
     this.#state = "down";
@@ -220,17 +175,19 @@ export class TcpPeer {
     for (const stream of this.#outgoingStreams) stream.connection.wake();
     // A peer has only one such connection, so when it dials again the old one is dead.
     this.#incoming?.fail("displaced", "the peer reconnected");
-    const { limits } = this.#context;
+    const { traffic, limits } = this.#context;
     const connection: TcpConnection = new TcpConnection(this.#context, agreed, {
       maxBytes: (kind) => (kind === RECORD_KIND.frame ? limits.maxFrameBytes : -1),
-      onRecord: (_kind, frame) => this.#onFrame(frame),
+      onRecord: (_kind, frame) => {
+        traffic.framesReceived += 1;
+        this.#handler.onFrame(this.id, frame);
+      },
       onClosed: () => {
         if (this.#incoming === connection) this.#incoming = undefined;
         this.#onConnectionClosed();
       },
     });
     this.#incoming = connection;
-    this.#offerSharing();
   }
 
   #acceptStream(agreed: AgreedSocket): void {

@@ -2,10 +2,9 @@
  * A transport that connects hosts over TCP, with or without TLS.
  *
  * Each node dials each peer. Frames (batches of messages) go over the connection that their sender
- * dialled, until both nodes agree to share one. Each stream has its own connection. A connection is
- * used only after a handshake has checked both node IDs, the cluster name and the protocol version.
- * Invalid data is dropped and counted; see `TcpFault`. The format is described in
- * docs/formats/raft-transport.md.
+ * dialled, and each stream has its own connection. A connection is used only after a handshake has
+ * checked both node IDs, the cluster name and the protocol version. Invalid data is dropped and
+ * counted; see `TcpFault`. The format is described in docs/formats/raft-transport.md.
  *
  * Bounds: `maxQueuedBytes` of frames per peer; one connection for frames and `maxStreamsPerPeer`
  * streams per peer and direction; `maxGuests` nodes whose address is not known; `maxHandshakes`
@@ -41,8 +40,6 @@ import {
 export interface TcpTransportStats extends Readonly<TcpTraffic> {
   /** Open connections that have finished their handshake, in both directions. */
   readonly connections: number;
-  /** Those that a peer has dialled and that carry this node's frames too. */
-  readonly sharedConnections: number;
   readonly faults: Readonly<Record<TcpFault, number>>;
 }
 
@@ -160,13 +157,8 @@ export class TcpTransport implements Transport {
 
   stats(): TcpTransportStats {
     let connections = 0;
-    let sharedConnections = 0;
-    for (const peer of this.#peers.values()) {
-      connections += peer.connections;
-      if (peer.isSharing) sharedConnections += 1;
-    }
-    const { traffic, faults } = this.#context;
-    return { ...traffic, connections, sharedConnections, faults: faults.counts() };
+    for (const peer of this.#peers.values()) connections += peer.connections;
+    return { ...this.#context.traffic, connections, faults: this.#context.faults.counts() };
   }
 
   async close(): Promise<void> {
