@@ -2,7 +2,7 @@
 export const REGRESSIONS = [
   {
     bug: "repaired-node-refuses-to-succeed",
-    seed: 597,
+    seed: 2461,
     measure: /with the operator, .*, (failed calls|stalled ms)/,
   },
   {
