@@ -2,6 +2,7 @@
 
 import type { Database } from "@titan/collections";
 import { type KeyReader, readStoreKeys } from "@titan/kv-common/import";
+import { closeAfter } from "@titan/platform";
 import { UsageError } from "../errors.js";
 import type { CliCommand, CommandContext } from "../parse/command.js";
 
@@ -57,13 +58,7 @@ export async function withDatabase<Result>(
       return await work(context.client);
     }
     const store = await openStore(context, flags.store, flags.keyFile ?? [], access);
-    // A failure to close the store is reported, unless it would hide the work's own error.
-    const result = await work(store).catch(async (error: unknown) => {
-      await store.close().catch(() => {});
-      throw error;
-    });
-    await store.close();
-    return result;
+    return await closeAfter(store, () => work(store));
   } catch (error) {
     throw asUsageError(error);
   }
