@@ -93,7 +93,7 @@ export class CallMonitor {
   }
 }
 
-class MonitoredCall implements CallTrace {
+export class MonitoredCall implements CallTrace {
   readonly #monitor: CallMonitor;
   readonly #method: string;
   readonly #kind: CallKind;

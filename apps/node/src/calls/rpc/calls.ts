@@ -6,18 +6,27 @@
  * The *contract* is Titan's API as its .proto files define it.
  */
 import type { Methods, SERVICES } from "@titan/proto";
-import { KvError } from "../../model/kv/kv-error.js";
 import { Reservation, SMALL_BYTES, UNCOUNTED_BYTES } from "../../model/memory-budget.js";
-import { type RequestScope, timedOut } from "../../model/request-scope.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import { endOf } from "../../model/waiting.js";
 import { type Admission, clientOf } from "./admission.js";
 import { timeoutWithin } from "./call-deadline.js";
 import type { AnyRules, CallRules, StreamCall, UnaryCall } from "./call-definition.js";
-import { type CallMonitor, withTrace } from "./call-monitor.js";
+import type { CallMonitor } from "./call-monitor.js";
 import { PutRuns } from "./put-runs.js";
 import type { RecentCalls } from "./recent-calls.js";
 import { SMALL } from "./response-sizes.js";
 import { CallError, type FailureStatus, type RpcErrors } from "./rpc-error.js";
+import {
+  type CallListener,
+  type CallStages,
+  checkForm,
+  RunningCall,
+  TOO_LARGE,
+  type Work,
+} from "./running-call.js";
+
+export { type CallListener, type CallScope, checkForm, TOO_LARGE } from "./running-call.js";
 
 /** A method of the contract, such as `"compareAndSet"`. */
 export type MethodName = keyof Methods;
@@ -148,34 +157,10 @@ type CallResult<Answer> =
   | { readonly type: "answer"; readonly answer: Answer }
   | { readonly type: "failure"; readonly failure: FailureStatus };
 
-/** Throws if `request` is an error, which a front end passes in place of an undecodable request. */
-export function checkForm(request: unknown): void {
-  if (request instanceof KvError) throw request;
-}
-
-export interface CallScope extends RequestScope {
-  /** A read larger than this returns {@link TOO_LARGE} instead of waiting for memory. */
-  readonly largestReadBytes?: number;
-  readonly client?: Pick<UnaryContext, "isGone">;
-  readonly caller?: Caller;
-}
-
-export const TOO_LARGE: object = {};
-
 /** The buffer in which the responses of a pipeline (a stream of calls) wait to be sent. */
 export interface PipelineOutput {
   readonly memory: Reservation | undefined;
   readonly outlet: StreamOutlet | undefined;
-}
-
-/**
- * A call whose `serve` takes a context of type `Given`. Without `requestBytes`, it does not count
- * as work in flight.
- */
-interface Work<Request, Response, Given>
-  extends Omit<UnaryCall<Request, Response>, "requestBytes" | "serve"> {
-  requestBytes?(request: Request): number;
-  serve(request: Request, given: Given): Response | Promise<Response>;
 }
 
 /** Makes handlers, by wrapping the functions that serve calls. */
@@ -185,7 +170,7 @@ export class Calls {
   readonly #errors: RpcErrors;
   readonly #callerOf: (context: RequestContext) => Caller;
   readonly #monitor: CallMonitor | undefined;
-  readonly #recent: Record<"read" | "write", RecentCalls> | undefined;
+  readonly #stages: CallStages;
 
   constructor(
     admission: Admission,
@@ -198,7 +183,7 @@ export class Calls {
     this.#errors = errors;
     this.#callerOf = callerOf;
     this.#monitor = monitor;
-    this.#recent = recent;
+    this.#stages = { admission, errors, monitor, recent };
     this.puts = new PutRuns({ admission, errors, monitor, recent: recent?.write });
   }
 
@@ -266,7 +251,7 @@ export class Calls {
     return Object.assign(handle, { rules });
   }
 
-  /** One page of a scan, for {@link Calls.run}. It is admitted and authorized as in a stream. */
+  /** One page of a scan, for {@link Calls.start}. It is admitted and authorized as in a stream. */
   page<Request, Response>(
     rules: StreamCall<Request, Response>,
     caller: Caller,
@@ -316,7 +301,7 @@ export class Calls {
 
   /**
    * Creates the handler of a bidirectional stream. `serve` must validate each incoming message, pass
-   * each call in it to {@link Calls.run}, and end when its signal aborts.
+   * each call in it to {@link Calls.start}, and end when its signal aborts.
    */
   duplex<Request, Response>(
     rules: CallRules,
@@ -384,82 +369,32 @@ export class Calls {
     return Object.assign(handle, { rules: work });
   }
 
-  /** Runs one call, such as one of a pipeline, whose caller releases its memory. Never rejects. */
-  async run<Request, Response, Given>(
+  /** Starts one call, such as one of a pipeline. Its memory is for `listener` to release. */
+  start<Request, Response, Given>(
+    method: MethodName,
+    caller: Caller,
+    work: Work<Request, Response, Given>,
+    request: Request,
+    given: Given,
+    listener: CallListener<Response>,
+  ): void {
+    new RunningCall(this.#stages, caller, work, request, given, listener).start(method);
+  }
+
+  /** As {@link Calls.start}, with a promise that never rejects. */
+  run<Request, Response, Given>(
     method: MethodName,
     caller: Caller,
     work: Work<Request, Response, Given>,
     request: Request,
     given: Given,
   ): Promise<CallResult<Response>> {
-    const isPoll = work.isPoll?.(request) === true;
-    if (isPoll) work = { ...work, pacing: "poll" };
-    const call = this.#monitor?.beginCall(method, work, caller, request, given);
-    const recent = isPoll || work.pacing === "scan" ? undefined : this.#recent?.[work.kind];
-    const startMs = recent?.nowMs() ?? 0;
-    try {
-      checkForm(request);
-      const verdict = caller.authorize(method, work, request);
-      if (verdict !== undefined) await verdict;
-      if (caller.adapt !== undefined) work = caller.adapt(work);
-      const client = clientOf(caller);
-      const bytes = work.requestBytes?.(request);
-      if (bytes === undefined) this.#admission.check();
-      else this.#admission.enter(bytes, client, request);
-      if (bytes !== undefined && isPoll) this.#admission.leave(bytes, client);
-      try {
-        // Administrative writes have size zero and are never throttled, because they may be needed
-        // to relieve memory pressure.
-        const delay =
-          work.kind === "write" && bytes ? this.#admission.memory?.pace(bytes) : undefined;
-        if (delay !== undefined) await delay;
-        if (work.isMetered?.(request) === true) given = this.#withMeter(given, client, request);
-        const answer = await this.#serve(work, request, withTrace(given, call));
-        call?.end();
-        recent?.record(startMs, false);
-        return { type: "answer", answer };
-      } finally {
-        if (bytes !== undefined && !isPoll) this.#admission.leave(bytes, client);
-      }
-    } catch (error) {
-      call?.end(error);
-      recent?.record(startMs, true);
-      return { type: "failure", failure: this.#errors.describe(error, work.kind) };
-    }
-  }
-
-  #withMeter<Given>(given: Given, client: string, request: unknown): Given {
-    return { ...given, charge: (calls: number) => this.#admission.charge(client, request, calls) };
-  }
-
-  /** Starts at once unless the answer must be reserved first, and waits if memory runs out. */
-  #serve<Request, Response>(
-    work: Work<Request, Response, unknown>,
-    request: Request,
-    given: unknown,
-  ): Response | Promise<Response> {
-    const scope = given as CallScope;
-    const { memory } = scope;
-    if (!(memory instanceof Reservation)) return work.serve(request, given);
-    const { responseBytes: size, serve } = work as UnaryCall<Request, Response>;
-    const limits = this.#admission.answers as NonNullable<Admission["answers"]>;
-    const before = size.before?.(request, limits) ?? 0;
-    const attempt = (timeoutMs: number): Promise<Response> => {
-      if (scope.client?.isGone === true) throw timedOut("not-applied");
-      return serve(request, { ...scope, timeoutMs });
-    };
-    if (before > 0) {
-      return memory.run(before, scope, attempt);
-    }
-    const { clock } = memory.budget;
-    const startMs = clock.monotonicMs();
-    return serve(request, scope).catch((error: unknown) => {
-      if (!memory.mayRetry(error)) throw error;
-      if (memory.wanted > (scope.largestReadBytes ?? Infinity)) return TOO_LARGE as Response;
-      const bytes = Math.max(memory.wanted, size.atMost?.(request, limits) ?? 0);
-      const left = { timeoutMs: scope.timeoutMs - (clock.monotonicMs() - startMs) };
-      return memory.run(bytes, left, attempt);
-    });
+    return new Promise((resolve) =>
+      this.start(method, caller, work, request, given, {
+        answer: (answer) => resolve({ type: "answer", answer }),
+        fail: (failure) => resolve({ type: "failure", failure }),
+      }),
+    );
   }
 
   async *#stream<Request, Response>(
