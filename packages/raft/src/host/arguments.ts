@@ -97,6 +97,7 @@ export function checkHostStart(deps: RaftHostDeps, options: RaftHostOptions): vo
   requireMethods("log", log, ["append", "storage"], "await RaftWal.open()");
   requireMethods("transport", transport, ["start", "send", "close"], "a TcpTransport");
   requireMethods("ports", ports, ["defer"], "nodeHostPorts()");
+  if (ports.deferPromptly !== undefined) requireMethods("ports", ports, ["deferPromptly"]);
   requireMethods("ports.clock", ports.clock, ["monotonicMs", "schedule"]);
   requireMethods("ports.random", ports.random, ["nextInt"]);
   if (freeBytes !== undefined) requireType("freeBytes", freeBytes, "function");

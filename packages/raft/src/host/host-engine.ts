@@ -3,8 +3,8 @@
  *
  * It works in *passes*. A pass first handles all received *frames*, each of which is a batch of
  * messages from one peer. It then runs every *dirty* group, meaning one with pending work from a
- * message, a tick, a call or a completed write. Finally it sends one frame to each peer, and writes the
- * log updates of all groups with one write and one sync.
+ * message, a tick, a call or a completed write. Finally it sends one frame to each peer. At the end of
+ * the event loop's turn, the host writes the log updates of all groups with one write and one sync.
  */
 
 import { reasonOf } from "@titan/platform";
@@ -23,6 +23,7 @@ import { MinorityPacer } from "./minority-pacer.js";
 import type { DropReason, HostObserver } from "./observer.js";
 import type { ResolvedHostOptions } from "./options.js";
 import { FlushTimer, Outbox } from "./outbox.js";
+import { PassScheduler } from "./pass-scheduler.js";
 import { PeerRanking } from "./peer-ranking.js";
 import type { GroupLogs, HostPorts } from "./ports.js";
 import { ProcessHold } from "./process-hold.js";
@@ -57,6 +58,7 @@ export class HostEngine implements GroupHost {
   readonly ranking = new PeerRanking();
   /** Bytes of the proposals that wait for a pass, over all groups. */
   readonly budget: ByteBudget;
+  readonly passes: PassScheduler;
   readonly outbox: Outbox;
   readonly noticeTimer: FlushTimer;
   readonly probeTimer: FlushTimer;
@@ -76,7 +78,6 @@ export class HostEngine implements GroupHost {
   readonly #backlogs = new Backlogs(this);
   /** The groups whose `isDirty` is set, in the order in which they will run. */
   #dirty: HostedGroup[] = [];
-  #isScheduled = false;
   #isInPass = false;
   #isRunning = true;
 
@@ -91,6 +92,10 @@ export class HostEngine implements GroupHost {
     this.transport = transport;
     this.files = files;
     this.budget = new ByteBudget(options.maxQueuedProposalBytes);
+    this.passes = new PassScheduler(ports, {
+      runPass: () => this.#runPass(),
+      writeLog: () => this.#writeLog(),
+    });
     this.outbox = new Outbox(transport, options.maxFrameBytes, this.observer);
     this.noticeTimer = new FlushTimer(clock, this.outbox);
     this.probeTimer = new FlushTimer(clock, this.outbox);
@@ -137,6 +142,8 @@ export class HostEngine implements GroupHost {
     this.groups.set(group.id, group);
     group.setReluctance(this.health.reluctanceTicks);
     this.markDirty(group);
+    // The caller of `openGroup` gets its handle before the log is replayed.
+    this.passes.awaitTurnEnd();
   }
 
   /** Removes a group from the host, and drops its pending writes. */
@@ -147,6 +154,7 @@ export class HostEngine implements GroupHost {
     if (this.groups.get(group.id) === group) this.groups.delete(group.id);
     this.#dirty = this.#dirty.filter((other) => other !== group);
     group.isDirty = false;
+    this.passes.forget(group);
     this.writer.drop(group.id);
   }
 
@@ -158,6 +166,7 @@ export class HostEngine implements GroupHost {
     }
     this.#inbox.push({ from, frame });
     this.inboxBytes += frame.length;
+    this.passes.noteFrame();
     this.wake();
   }
 
@@ -211,12 +220,7 @@ export class HostEngine implements GroupHost {
 
   /** Schedules a pass, unless one is scheduled. */
   wake(): void {
-    if (this.#isScheduled || !this.#isRunning) return;
-    this.#isScheduled = true;
-    this.ports.defer(() => {
-      this.#isScheduled = false;
-      this.#runPass();
-    });
+    if (this.#isRunning) this.passes.request();
   }
 
   #enqueue(group: HostedGroup): void {
@@ -242,7 +246,10 @@ export class HostEngine implements GroupHost {
     this.#isInPass = false;
     this.minority.endTurn(nowMs);
     this.outbox.flush();
-    this.writer.flush();
+  }
+
+  #writeLog(): void {
+    if (this.#isRunning) this.writer.flush();
   }
 
   #receive(from: NodeId, frame: Uint8Array): void {
@@ -295,6 +302,7 @@ export class HostEngine implements GroupHost {
     }
     this.sharedProbes.tick(nowMs);
     this.#runPass();
+    this.#writeLog();
   }
 
   #onStall(lateMs: number): void {

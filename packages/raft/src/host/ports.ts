@@ -8,7 +8,7 @@ import type { GroupUpdate } from "../wal/group-update.js";
 import { nodePorts } from "../wal/node-ports.js";
 import type { Clock, Random } from "../wal/ports.js";
 
-/** A clock, randomness, and a way to defer work. */
+/** A clock, randomness, and ways to defer work. */
 export interface HostPorts {
   readonly clock: Clock;
   readonly random: Random;
@@ -17,12 +17,24 @@ export interface HostPorts {
    * that arrives until then is handled together.
    */
   defer(run: () => void): void;
+  /**
+   * Calls `run` once, after the caller has finished but before any other input is handled. Without
+   * it, a host that is nearly idle uses `defer` too.
+   */
+  deferPromptly?(run: () => void): void;
 }
 
 /** The ports of a real machine. */
 export function nodeHostPorts(): HostPorts {
   const { clock, random } = nodePorts();
-  return { clock, random, defer: (run) => setImmediate(run) };
+  // A promise is cheaper than `queueMicrotask`, which makes an async resource for each call.
+  const resolved = Promise.resolve();
+  return {
+    clock,
+    random,
+    defer: (run) => setImmediate(run),
+    deferPromptly: (run) => void resolved.then(run),
+  };
 }
 
 /** Measures the free bytes in the log's `directory`, for `RaftHostDeps.freeBytes`. */
