@@ -72,6 +72,12 @@ export abstract class BaseNode {
       random: new SeededRandom(random.nextInt(2 ** 32), epoch),
       processes: { self: () => self, isAlive: ({ pid }) => (pid === self.pid ? "alive" : "dead") },
       defer: (run) => void this.process.after(random.nextInt(MAX_LAG_US), run),
+      ...(this.world.settings.hasPromptPasses && {
+        deferPromptly: (run: () => void) => {
+          this.world.coverage.hit("deferred-promptly");
+          this.process.promptly(run);
+        },
+      }),
     };
   }
 }

@@ -36,6 +36,8 @@ export const SITES = [
   "frame-repeated",
   "frame-overtaken",
   "one-way-cut",
+  "shared-connection-broken",
+  "deferred-promptly",
   "power-cut-lost-something",
   "torn-tail-cut",
   "wal-segment-collected",

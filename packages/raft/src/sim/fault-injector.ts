@@ -97,6 +97,9 @@ export class FaultInjector {
         network.cut(node.id, fault.to, true);
         loop.afterMs(fault.forMs, () => network.mend(node.id, fault.to, true));
         return;
+      case "break-shared":
+        if (fault.to !== node.id) network.breakShared(node.id, fault.to, fault.forMs);
+        return;
       case "slow-disk":
         node.disk.slowDown(fault.syncMs, fault.forMs);
         return;

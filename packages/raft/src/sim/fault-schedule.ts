@@ -27,6 +27,13 @@ export type Fault =
   | { readonly kind: "split"; readonly side: number; readonly forMs: number }
   /** Frames are lost in one direction, and neither end is told. */
   | { readonly kind: "cut"; readonly on: FaultTarget; readonly to: number; readonly forMs: number }
+  /** The connection that two nodes share breaks. Only the lower ID is told, and dials again. */
+  | {
+      readonly kind: "break-shared";
+      readonly on: FaultTarget;
+      readonly to: number;
+      readonly forMs: number;
+    }
   /** The given percentages of all network messages are lost, duplicated and reordered. */
   | {
       readonly kind: "weather";
@@ -103,7 +110,13 @@ export function drawSchedule(random: SeededRandom, settings: SimSettings): Fault
     schedule.push({ atMs, fault: drawFault(random, settings) });
     atMs += random.between(1, 2 * meanMs);
   }
-  return schedule;
+  // These faults are mild, so they come on top of the others.
+  const { on, node, ms } = diceOf(random, settings);
+  for (let left = random.pick([0, 0, 2, 6]); left > 0; left -= 1) {
+    const fault = { kind: "break-shared", on: on(), to: node(), forMs: ms(1, 400) } as const;
+    schedule.push({ atMs: random.nextInt(settings.chaosMs), fault });
+  }
+  return schedule.sort((a, b) => a.atMs - b.atMs);
 }
 
 /**

@@ -59,6 +59,8 @@ export interface SimSettings {
   readonly group: GroupOptions;
   readonly compaction: CompactionOptions;
   readonly wal: RaftWalOptions;
+  /** Whether hosts have the port `deferPromptly`. */
+  readonly hasPromptPasses: boolean;
 }
 
 const KIB = 1024;
@@ -120,6 +122,7 @@ export function drawSettings(random: SeededRandom): SimSettings {
       maxBatchBytes: segmentBytes - KIB,
       cacheBytes: random.pick([0, 512, 64 * KIB]),
     },
+    hasPromptPasses: random.isChance(50),
   };
 }
 

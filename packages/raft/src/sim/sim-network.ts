@@ -1,10 +1,11 @@
 /**
  * Simulates the network between nodes. Frames (batches of messages) can be lost, duplicated,
  * delayed and reordered, and links can be cut in one direction or both. As with TCP, each pair of
- * nodes has a connection. Each end learns of its loss or recovery after its own delay.
+ * nodes shares a connection. Each end learns of its loss or recovery after its own delay.
  */
 
 import { SeededRandom } from "../testing/seeded-random.js";
+import { US_PER_MS } from "./sim-loop.js";
 import type { SimStream, SimTransport } from "./sim-transport.js";
 import type { SimWorld } from "./sim-world.js";
 
@@ -41,6 +42,8 @@ export class SimNetwork {
   readonly #cuts = new Map<number, number>();
   /** Cuts of one direction that nobody is notified of. */
   readonly #silentCuts = new Map<number, number>();
+  /** The directions whose frames go to a broken shared connection. Streams are unaffected. */
+  readonly #breaks = new Set<{ readonly way: number }>();
   /** When the latest frame of each link arrives, so that later ones stay behind it. */
   readonly #lastArrivals = new Map<number, number>();
 
@@ -83,6 +86,28 @@ export class SimNetwork {
   }
 
   /**
+   * Breaks the connection that two nodes share, until the lower ID has dialled again. The higher one's
+   * host is not told. Its frames are lost until its transport notices, and then take its own connection.
+   */
+  breakShared(a: number, b: number, forMs: number): void {
+    const [low, high] = [Math.min(a, b), Math.max(a, b)];
+    const { loop, coverage } = this.world;
+    const up = { way: wayOf(low, high) };
+    const down = { way: wayOf(high, low) };
+    const forUs = forMs * US_PER_MS;
+    coverage.hit("shared-connection-broken");
+    this.#breaks.add(up).add(down);
+    this.#notifyLater(low, high);
+    loop.after(Math.min(forUs, this.#random.nextInt(MAX_LOSS_US)), () => this.#breaks.delete(down));
+    loop.after(forUs, () => {
+      this.#breaks.delete(up);
+      // Frames on the new shared connection may overtake those on the higher node's own.
+      this.#lastArrivals.delete(down.way);
+      this.#notifyLater(low, high);
+    });
+  }
+
+  /**
    * Decides at random whether to interrupt a stream now. Streams can make some progress first, so
    * that resumed streams are interrupted too.
    */
@@ -96,6 +121,7 @@ export class SimNetwork {
     this.breaksStreams = false;
     this.#cuts.clear();
     this.#silentCuts.clear();
+    this.#breaks.clear();
     for (const one of this.ends.keys()) {
       for (const other of this.ends.keys()) if (one < other) this.#notifyLater(one, other);
     }
@@ -109,7 +135,7 @@ export class SimNetwork {
   carry(from: number, to: number, frame: Uint8Array): void {
     const { coverage } = this.world;
     const { loss, repeat } = this.weather;
-    if (this.isCut(from, to)) return;
+    if (this.isCut(from, to) || this.#isBroken(from, to)) return;
     if (this.#random.isChance(loss)) {
       coverage.hit("frame-lost");
       return;
@@ -136,7 +162,7 @@ export class SimNetwork {
     }
     const receiver = this.ends.get(to);
     receiver?.process.after(delayUs, () => {
-      if (this.isCut(from, to)) return;
+      if (this.isCut(from, to) || this.#isBroken(from, to)) return;
       trace.number(way);
       trace.bytes(frame);
       receiver.handler?.onFrame(from, frame);
@@ -155,8 +181,13 @@ export class SimNetwork {
     const end = this.ends.get(at);
     const there = this.ends.get(peer);
     if (end === undefined) return;
-    const generation = this.#isConnected(at, peer) ? there?.generation : undefined;
+    const isUp = this.#isConnected(at, peer) && !(at < peer && this.#isBroken(at, peer));
+    const generation = isUp ? there?.generation : undefined;
     end.process.after(0, () => end.hearOf(peer, generation));
+  }
+
+  #isBroken(from: number, to: number): boolean {
+    return this.#breaks.values().some(({ way }) => way === wayOf(from, to));
   }
 
   #isConnected(a: number, b: number): boolean {

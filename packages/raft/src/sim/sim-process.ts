@@ -59,6 +59,20 @@ export class SimProcess {
     return event;
   }
 
+  /** Runs `run` in this incarnation, among the promise callbacks of the current event. */
+  promptly(run: () => void): void {
+    const epoch = this.epoch;
+    queueMicrotask(() => {
+      if (epoch !== this.epoch) return;
+      if (this.isPaused) {
+        this.after(0, run);
+        return;
+      }
+      this.onRun?.();
+      run();
+    });
+  }
+
   /** Resolves `delayUs` from now at the earliest; never, if this incarnation ends first. */
   sleep(delayUs: number): Promise<void> {
     return new Promise((resolve) => void this.after(delayUs, resolve));
