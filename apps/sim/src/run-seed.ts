@@ -175,6 +175,7 @@ async function closeClients(cluster: SimCluster, clients: readonly SimClient[]):
 async function probeNodes(cluster: SimCluster): Promise<void> {
   const writes = PROBE_KEYS.map((key) => ({ type: "delete", key }) as const);
   const probes = cluster.nodes.map((node) => {
+    cluster.count("shared connections at the end", node.transport?.stats().sharedConnections ?? 0);
     const groups = node.raft?.groups() ?? [];
     for (const { id } of groups) if (id !== META_GROUP) cluster.replicas.compareState(node, id);
     const probe = SimClient.at(node, { pipelining: false });

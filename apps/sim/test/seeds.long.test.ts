@@ -19,8 +19,10 @@ const FOUND = {
   17483: "a founder restarted with --join waited for a leader that needed its vote",
 };
 
-test("the simulation passes for two seeds", async () => {
-  expect((await sim("--seeds 1,2 --jobs 1")).output).toContain("seeds: 2, failed: 0");
+test("the simulation passes for two seeds, whose nodes share connections", async () => {
+  const { output } = await sim("--seeds 1,2 --jobs 1 --coverage");
+  expect(output).toContain("seeds: 2, failed: 0");
+  expect(output).toMatch(/ [1-9]\d* {2}shared connections at the end/);
 });
 
 test.each([

@@ -57,6 +57,7 @@ export function loadRelease(path: string, mode = ""): Release {
   disturbFrames(release);
   // The other hooks need the internals that `checkout.ts` exports.
   if (!Object.hasOwn(release, "partsOf")) return release;
+  watchTransports(release);
   watchWrites(release);
   shortenHistories(release);
   shrinkSessionTables(release);
@@ -164,6 +165,15 @@ function watchForks({ cluster, id }: SimNode, observer: HostObserver = {}): Host
       check(`${(error as { code?: string }).code} in group ${group}: ${String(error)}`);
       observer.onGroupFailed?.(group, error);
     },
+  };
+}
+
+function watchTransports({ TcpTransport }: Release): void {
+  // oxlint-disable-next-line typescript/unbound-method
+  const { start } = TcpTransport.prototype;
+  TcpTransport.prototype.start = function watched(handler) {
+    currentNode().transport = this;
+    return start.call(this, handler);
   };
 }
 

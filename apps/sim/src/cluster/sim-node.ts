@@ -3,6 +3,7 @@ import { setMaxListeners } from "node:events";
 import { inspect } from "node:util";
 import type { Logger, NodeOptions, RunningNode } from "@titan/node";
 import type { RaftHost, StateMachine } from "@titan/raft";
+import type { TcpTransport } from "@titan/raft/transport";
 import { Machine, type Process } from "@titan/testkit/world";
 import { renderDetails } from "../notes.js";
 import { NODES, type Release } from "./release.js";
@@ -49,6 +50,7 @@ export class SimNode {
   startedMs = 0;
   running: RunningNode | undefined;
   raft: RaftHost | undefined;
+  transport: TcpTransport | undefined;
   readonly stateMachines = new Map<number, StateMachine>();
   #stopping = new AbortController();
   #pendingRestarts = 0;
@@ -110,6 +112,7 @@ export class SimNode {
     this.machine.process?.kill();
     this.running = undefined;
     this.raft = undefined;
+    this.transport = undefined;
     this.stateMachines.clear();
   }
 

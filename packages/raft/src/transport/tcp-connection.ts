@@ -2,12 +2,16 @@
  * A connection after its handshake. It carries records and keep-alives (*beats*) in both
  * directions.
  *
- * All records sent in one callback of the event loop go out in one write. While a write is in
- * progress, further records are queued. The sender must limit that queue by checking `queuedBytes`.
+ * A record is written at once. Until that write has ended, which is never before the current callback
+ * returns, further records are queued for the next one. The sender must limit that queue by checking
+ * `queuedBytes`.
  *
  * Instead of a keep-alive, the end that dialled may propose a *rest*, which is a pause of the
  * keep-alives. Once the other end has confirmed it, neither end sends or expects keep-alives until
  * the rest is over or any other record is sent.
+ *
+ * The end that accepted may send a *tag* (see `tcp-sharing.ts`). It has the form of a rest that nobody
+ * has proposed, because that is the one record which a peer without tags ignores.
  */
 
 import type { Socket } from "node:net";
@@ -44,6 +48,7 @@ export interface TcpConnectionEvents {
    * this.
    */
   restMs?(): number;
+  onTag?(tag: number): void;
   /** Called once, and never synchronously from a method of the connection. */
   onClosed(reason: string): void;
 }
@@ -55,6 +60,10 @@ export interface TcpConnectionEvents {
 const WAITING_RECORD_BYTES = 64;
 const REST_BYTES = 4;
 const MAX_REST_MS = 60_000;
+/** How long `finish` waits for the other end to hang up. */
+export const FINISH_MS = 250;
+/** Tags are below this number, and are sent with it added. */
+export const TAG_COUNT = 2 ** 31;
 
 export class TcpConnection {
   readonly peer: NodeId;
@@ -66,7 +75,6 @@ export class TcpConnection {
   readonly #reader: RecordReader;
   #waiting: OutgoingRecord[] = [];
   #waitingBytes = 0;
-  #isFlushDue = false;
   #isWriting = false;
   /** Whether anything but a beat has been sent since the last call of `beat`. */
   #hasSent = false;
@@ -75,6 +83,7 @@ export class TcpConnection {
   #restBeats = 0;
   /** Whether the last record sent proposes a rest. */
   #hasProposedRest = false;
+  #skipsRest = false;
   #isPaused = false;
   /** Whether `onClosed` has been called. */
   #isClosed = false;
@@ -99,6 +108,10 @@ export class TcpConnection {
     this.#listen(agreed);
   }
 
+  get isEncrypted(): boolean {
+    return "encrypted" in this.#socket;
+  }
+
   /** Bytes that were sent and that the kernel has not taken yet. */
   get queuedBytes(): number {
     return this.#waitingBytes + this.#socket.writableLength;
@@ -109,7 +122,7 @@ export class TcpConnection {
     return this.#reader.arrivingBytes;
   }
 
-  /** Sends a record soon; its body must not change until it has left. */
+  /** Sends a record; its body must not change until it has left. */
   send(kind: RecordKind, body: Uint8Array): void {
     if (this.isOver) return;
     if (kind !== RECORD_KIND.beat && kind !== RECORD_KIND.rest) this.#hasSent = true;
@@ -117,9 +130,13 @@ export class TcpConnection {
     this.#hasProposedRest = kind === RECORD_KIND.rest;
     this.#waiting.push({ kind, body });
     this.#waitingBytes += body.length + WAITING_RECORD_BYTES;
-    if (this.#isFlushDue || this.#isWriting) return;
-    this.#isFlushDue = true;
-    process.nextTick(this.#onFlushDue);
+    this.#flush();
+  }
+
+  sendTag(tag: number): void {
+    this.send(RECORD_KIND.rest, encodeRest(TAG_COUNT + tag));
+    // A peer without tags may mistake one for the confirmation of its rest, which this ends.
+    this.send(RECORD_KIND.beat, NO_BYTES);
   }
 
   /** Resolves once the kernel has taken all that was sent, or never will. */
@@ -143,7 +160,9 @@ export class TcpConnection {
   /** Sends a keep-alive if needed, and ends a silent connection. Call it every `keepAliveMs`. */
   beat(): void {
     if (this.isOver) return;
-    const restMs = Math.min(this.#events.restMs?.() ?? Infinity, MAX_REST_MS);
+    const allowedMs = this.#skipsRest ? 0 : (this.#events.restMs?.() ?? Infinity);
+    const restMs = Math.min(allowedMs, MAX_REST_MS);
+    this.#skipsRest = false;
     if (this.#restBeats > 0 && restMs > 0) {
       this.#restBeats -= 1;
       return;
@@ -167,6 +186,11 @@ export class TcpConnection {
     if (this.#restBeats > 0) this.send(RECORD_KIND.beat, NO_BYTES);
   }
 
+  /** Makes the next `beat` end a rest, and propose none. */
+  skipRest(): void {
+    this.#skipsRest = true;
+  }
+
   /** Ends the connection because of a fault, which is counted. */
   fail(fault: TcpFault, message: string): void {
     if (this.isOver) return;
@@ -183,6 +207,21 @@ export class TcpConnection {
     this.#socket.destroy();
   }
 
+  /**
+   * Ends the connection after what was sent, and discards input until the other end hangs up. Input at a
+   * closed socket would reset the connection, and the other end would lose what it has not read yet.
+   */
+  async finish(reason: string): Promise<void> {
+    if (this.isOver) return;
+    const socket = this.#socket;
+    for (const piece of encodeRecords(this.#waiting)) socket.write(piece);
+    this.#reason ??= reason;
+    this.#end();
+    const cancel = this.#context.clock.schedule(FINISH_MS, () => socket.destroy());
+    await new Promise((resolve) => socket.once("close", resolve).end());
+    cancel();
+  }
+
   get #hasDialled(): boolean {
     return this.#events.restMs !== undefined;
   }
@@ -195,10 +234,12 @@ export class TcpConnection {
       );
       return;
     }
-    const restMs = Math.min(Buffer.from(body).readUInt32LE(), MAX_REST_MS);
+    const value = Buffer.from(body).readUInt32LE();
+    const restMs = Math.min(value, MAX_REST_MS);
     const beats = restMs / this.#context.limits.keepAliveMs;
     if (this.#hasDialled) {
-      if (this.#hasProposedRest) this.#restBeats = Math.floor(beats);
+      if (value >= TAG_COUNT) this.#events.onTag?.(value - TAG_COUNT);
+      else if (this.#hasProposedRest) this.#restBeats = Math.floor(beats);
     } else if (this.queuedBytes === 0) {
       this.send(RECORD_KIND.rest, encodeRest(restMs));
       // The rest is a little longer at this end, so that the next proposal arrives before a
@@ -235,6 +276,8 @@ export class TcpConnection {
   #onData(chunk: Buffer): void {
     if (this.isOver) return;
     this.#silentBeats = 0;
+    // The other end expects keep-alives from the start of a record, however long that takes to arrive.
+    this.#restBeats = 0;
     this.#context.traffic.bytesReceived += chunk.length;
     const fault = this.#reader.push(chunk);
     if (fault !== undefined) this.fail(fault, `malformed record: ${fault}`);
@@ -263,11 +306,6 @@ export class TcpConnection {
     this.#socket.write(last, this.#onWritten);
     this.#socket.uncork();
   }
-
-  readonly #onFlushDue = (): void => {
-    this.#isFlushDue = false;
-    this.#flush();
-  };
 
   readonly #onWritten = (): void => {
     this.#isWriting = false;

@@ -1,6 +1,6 @@
 /**
- * The connection for frames to one peer. This end dials it, and dials again with exponential
- * back-off whenever it is lost.
+ * The connection for frames that this end dials to one peer, and dials again with exponential
+ * back-off whenever it is lost. The peer is up while it lasts, even if frames go on the peer's.
  */
 
 import { backoffMs, reasonOf } from "@titan/platform";
@@ -11,7 +11,12 @@ import type { TcpContext } from "./tcp-options.js";
 import { RECORD_KIND } from "./tcp-record.js";
 import type { PeerAddress, PeerState } from "./transport.js";
 
-type OnState = (state: PeerState, reason?: string) => void;
+interface TcpLinkEvents {
+  onState(state: PeerState, reason?: string): void;
+  onTag(tag: number): void;
+  expectsFrames(connection: TcpConnection): boolean;
+  onFrame(frame: Uint8Array): void;
+}
 
 export class TcpLink {
   readonly peer: NodeId;
@@ -19,7 +24,7 @@ export class TcpLink {
   /** The last failure; undefined while the link is connected. */
   whyDown: string | undefined;
   readonly #context: TcpContext;
-  readonly #onState: OnState;
+  readonly #events: TcpLinkEvents;
   readonly #closed = new AbortController();
   #connection: TcpConnection | undefined;
   #cancelRedial: (() => void) | undefined;
@@ -28,11 +33,11 @@ export class TcpLink {
   #upSinceMs = 0;
   #peerLevel = 0;
 
-  constructor(context: TcpContext, peer: NodeId, address: PeerAddress, onState: OnState) {
+  constructor(context: TcpContext, peer: NodeId, address: PeerAddress, events: TcpLinkEvents) {
     this.peer = peer;
     this.address = address;
     this.#context = context;
-    this.#onState = onState;
+    this.#events = events;
     this.whyDown = `node ${peer} at ${address}: still connecting`;
   }
 
@@ -40,18 +45,14 @@ export class TcpLink {
     return this.#connection?.queuedBytes ?? 0;
   }
 
-  /** @returns false when the frame was dropped */
-  send(frame: Uint8Array): boolean {
+  get arrivingBytes(): number {
+    return this.#connection?.arrivingBytes ?? 0;
+  }
+
+  /** The connection, while frames may be sent to the peer. */
+  get usable(): TcpConnection | undefined {
     const connection = this.#connection;
-    if (connection === undefined || connection.isOver || this.#isPeerTooOld) return false;
-    const { maxQueuedBytes } = this.#context.limits;
-    if (connection.queuedBytes + frame.length > maxQueuedBytes) {
-      this.#context.faults.add("queue-full", { peer: this.peer, address: this.address });
-      return false;
-    }
-    connection.send(RECORD_KIND.frame, frame);
-    this.#context.traffic.framesSent += 1;
-    return true;
+    return connection?.isOver === false && !this.#isPeerTooOld ? connection : undefined;
   }
 
   /** Resets the back-off, because the peer has been seen alive. */
@@ -102,11 +103,12 @@ export class TcpLink {
   #onConnected(agreed: DialledSocket): void {
     this.#peerLevel = agreed.level;
     this.#upSinceMs = this.#context.clock.monotonicMs();
-    this.#connection = new TcpConnection(this.#context, agreed, {
-      // No records are expected here, because the peer dials its own connection for the frames it
-      // sends.
-      maxBytes: () => -1,
-      onRecord: () => undefined,
+    const { maxFrameBytes } = this.#context.limits;
+    const connection: TcpConnection = new TcpConnection(this.#context, agreed, {
+      maxBytes: (kind) =>
+        kind === RECORD_KIND.frame && this.#events.expectsFrames(connection) ? maxFrameBytes : -1,
+      onRecord: (_kind, frame) => this.#events.onFrame(frame),
+      onTag: (tag) => this.#events.onTag(tag),
       restMs: () => this.#context.restMs(this.peer, "frames"),
       onClosed: (reason) => {
         if (this.#closed.signal.aborted) return;
@@ -116,12 +118,13 @@ export class TcpLink {
         if (upMs >= limits.maxRedialMs) this.#failures = 0;
         this.#connection = undefined;
         this.whyDown = `node ${this.peer} at ${this.address}: disconnected (${reason})`;
-        this.#onState("down", reason);
+        this.#events.onState("down", reason);
         this.#onLost();
       },
     });
+    this.#connection = connection;
     this.whyDown = undefined;
-    this.#onState("up");
+    this.#events.onState("up");
   }
 
   #onLost(): void {

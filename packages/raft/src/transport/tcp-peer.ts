@@ -1,7 +1,7 @@
 /**
- * Manages all connections with one node: one for outgoing frames (batches of messages), one for
- * incoming frames, and one per stream. A node whose address is unknown is a *guest*: its
- * connections are accepted, and it is forgotten when the last one closes.
+ * Manages all connections with one node: one for frames (batches of messages) that each end has
+ * dialled, and one per stream. A node whose address is unknown is a *guest*: its connections are
+ * accepted, and it is forgotten when the last one closes.
  */
 
 import { hostLookups } from "@titan/platform/host-lookups";
@@ -14,8 +14,11 @@ import type { Hello, Purpose, Verdict } from "./tcp-handshake.js";
 import { TcpLink } from "./tcp-link.js";
 import type { TcpContext } from "./tcp-options.js";
 import { RECORD_KIND } from "./tcp-record.js";
+import { type ConnectionPair, TcpSharing } from "./tcp-sharing.js";
 import { TcpIncomingStream, TcpOutgoingStream } from "./tcp-stream.js";
 import type { OutgoingStream, PeerAddress, PeerState, TransportHandler } from "./transport.js";
+
+const MOVED = "its address has changed";
 
 export class TcpPeer {
   readonly id: NodeId;
@@ -25,6 +28,7 @@ export class TcpPeer {
   readonly #onGone: () => void;
   #link: TcpLink | undefined;
   #incoming: TcpConnection | undefined;
+  readonly #sharing: TcpSharing;
   readonly #outgoingStreams = new Set<TcpOutgoingStream>();
   readonly #incomingStreams = new Set<TcpIncomingStream>();
   /** Streams that are being dialled. */
@@ -37,18 +41,25 @@ export class TcpPeer {
     this.#context = context;
     this.#handler = handler;
     this.#onGone = onGone;
+    this.#sharing = new TcpSharing(context, id);
   }
 
   get isGuest(): boolean {
     return this.#link === undefined;
   }
 
+  get isSharing(): boolean {
+    return this.#sharing.isSharing;
+  }
+
+  /** Frames may wait on both connections after a change from one to the other. */
   get queuedBytes(): number {
-    return this.#link?.queuedBytes ?? 0;
+    if (this.#link === undefined) return 0;
+    return this.#link.queuedBytes + (this.#incoming?.queuedBytes ?? 0);
   }
 
   get arrivingBytes(): number {
-    return this.#incoming?.arrivingBytes ?? 0;
+    return (this.#link?.arrivingBytes ?? 0) + (this.#incoming?.arrivingBytes ?? 0);
   }
 
   get whyDown(): string | undefined {
@@ -68,17 +79,39 @@ export class TcpPeer {
   moveTo(address: PeerAddress): void {
     if (this.#link?.address === address) return;
     this.#link?.close();
-    this.#reportDownLater("its address has changed");
+    this.#sharing.onDialledEnd(MOVED);
+    this.#reportDownLater(MOVED);
     for (const stream of this.#outgoingStreams) stream.abort();
-    this.#link = new TcpLink(this.#context, this.id, address, (state, reason) => {
-      this.#state = state;
-      this.#handler.onPeerState(this.id, state, reason);
+    this.#link = new TcpLink(this.#context, this.id, address, {
+      onState: (state, reason) => {
+        this.#state = state;
+        if (state === "up") this.#offerSharing();
+        else this.#sharing.onDialledEnd("the peer is down");
+        this.#handler.onPeerState(this.id, state, reason);
+      },
+      onTag: (tag) => {
+        const pair = this.#pair;
+        if (pair !== undefined) this.#sharing.onTag(tag, pair);
+      },
+      expectsFrames: (connection) => this.#sharing.expectsFrames(connection),
+      onFrame: (frame) => this.#onFrame(frame),
     });
     void this.#link.connect();
   }
 
+  /** @returns false when the frame was dropped */
   send(frame: Uint8Array): boolean {
-    return this.#link?.send(frame) ?? false;
+    const link = this.#link;
+    const dialled = link?.usable;
+    if (link === undefined || dialled === undefined) return false;
+    const { limits, faults, traffic } = this.#context;
+    if (this.queuedBytes + frame.length > limits.maxQueuedBytes) {
+      faults.add("queue-full", { peer: this.id, address: link.address });
+      return false;
+    }
+    this.#sharing.choose(dialled).send(RECORD_KIND.frame, frame);
+    traffic.framesSent += 1;
+    return true;
   }
 
   /** Sends keep-alives on all connections. */
@@ -134,12 +167,25 @@ export class TcpPeer {
     else this.#acceptStream(agreed);
   }
 
+  /** As `close`, but the peer first gets the frames that were sent on a shared connection. */
+  async finish(reason: string): Promise<void> {
+    const { shared } = this.#sharing;
+    this.#closeStreams(reason);
+    // The other connection ends last, since the peer may drop the shared one with it.
+    if (shared?.isOver === false) await shared.finish(reason);
+    this.close(reason);
+  }
+
   /** Ends all connections. The handler only hears that the peer is down, if it was up. */
   close(reason: string): void {
-    this.#closed.abort();
     this.#link?.close();
     this.#reportDownLater(reason);
     this.#incoming?.destroy(reason);
+    this.#closeStreams(reason);
+  }
+
+  #closeStreams(reason: string): void {
+    this.#closed.abort();
     for (const stream of this.#outgoingStreams) stream.abort();
     for (const stream of this.#incomingStreams) stream.connection.destroy(reason);
   }
@@ -154,6 +200,22 @@ export class TcpPeer {
       this.#incomingStreams.delete(stream);
       stream.connection.destroy("answered");
     }
+  }
+
+  get #pair(): ConnectionPair | undefined {
+    const dialled = this.#link?.usable;
+    const accepted = this.#incoming;
+    return dialled && accepted && { dialled, accepted };
+  }
+
+  #offerSharing(): void {
+    const pair = this.#pair;
+    if (pair !== undefined) this.#sharing.onPair(pair);
+  }
+
+  #onFrame(frame: Uint8Array): void {
+    this.#context.traffic.framesReceived += 1;
+    this.#handler.onFrame(this.id, frame);
   }
 
   #reportDownLater(reason: string): void {
@@ -175,19 +237,17 @@ export class TcpPeer {
     for (const stream of this.#outgoingStreams) stream.connection.wake();
     // A peer has only one such connection, so when it dials again the old one is dead.
     this.#incoming?.fail("displaced", "the peer reconnected");
-    const { traffic, limits } = this.#context;
+    const { limits } = this.#context;
     const connection: TcpConnection = new TcpConnection(this.#context, agreed, {
       maxBytes: (kind) => (kind === RECORD_KIND.frame ? limits.maxFrameBytes : -1),
-      onRecord: (_kind, frame) => {
-        traffic.framesReceived += 1;
-        this.#handler.onFrame(this.id, frame);
-      },
+      onRecord: (_kind, frame) => this.#onFrame(frame),
       onClosed: () => {
         if (this.#incoming === connection) this.#incoming = undefined;
         this.#onConnectionClosed();
       },
     });
     this.#incoming = connection;
+    this.#offerSharing();
   }
 
   #acceptStream(agreed: AgreedSocket): void {

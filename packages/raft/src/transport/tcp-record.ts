@@ -30,7 +30,7 @@ export const RECORD_KIND = {
   /** The end of a stream, without a body. */
   streamEnd: 5,
   streamAnswer: 6,
-  /** Proposes or confirms a pause of the keep-alives, in milliseconds as a u32. */
+  /** Proposes or confirms a pause of the keep-alives, in milliseconds as a u32; or carries a tag. */
   rest: 8,
 } as const;
 

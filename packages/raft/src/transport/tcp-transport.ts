@@ -2,9 +2,10 @@
  * A transport that connects hosts over TCP, with or without TLS.
  *
  * Each node dials each peer. Frames (batches of messages) go over the connection that their sender
- * dialled, and each stream has its own connection. A connection is used only after a handshake has
- * checked both node IDs, the cluster name and the protocol version. Invalid data is dropped and
- * counted; see `TcpFault`. The format is described in docs/formats/raft-transport.md.
+ * dialled, until both nodes agree to share one. Each stream has its own connection. A connection is
+ * used only after a handshake has checked both node IDs, the cluster name and the protocol version.
+ * Invalid data is dropped and counted; see `TcpFault`. The format is described in
+ * docs/formats/raft-transport.md.
  *
  * Bounds: `maxQueuedBytes` of frames per peer; one connection for frames and `maxStreamsPerPeer`
  * streams per peer and direction; `maxGuests` nodes whose address is not known; `maxHandshakes`
@@ -40,6 +41,8 @@ import {
 export interface TcpTransportStats extends Readonly<TcpTraffic> {
   /** Open connections that have finished their handshake, in both directions. */
   readonly connections: number;
+  /** Those that a peer has dialled and that carry this node's frames too. */
+  readonly sharedConnections: number;
   readonly faults: Readonly<Record<TcpFault, number>>;
 }
 
@@ -52,6 +55,8 @@ export class TcpTransport implements Transport {
   #handler: TransportHandler | undefined;
   #state: "new" | "starting" | "running" | "closed" = "new";
   #cancelBeat: () => void = () => undefined;
+  /** Set by `close`. Resolves when the connections of all peers have ended. */
+  #finished: Promise<unknown> | undefined;
 
   /**
    * @throws RangeError for an option out of range, an address that cannot be read, and one beyond
@@ -100,7 +105,9 @@ export class TcpTransport implements Transport {
     }
     this.#state = "running";
     this.#handler = {
-      onFrame: (from, frame) => handler.onFrame(from, frame),
+      onFrame: (from, frame) => {
+        if (!this.#isClosed) handler.onFrame(from, frame);
+      },
       onStream: (from, header, chunks) => handler.onStream(from, header, chunks),
       onPeerState: (peer, state, reason) => {
         if (!this.#isClosed) handler.onPeerState(peer, state, reason);
@@ -157,16 +164,21 @@ export class TcpTransport implements Transport {
 
   stats(): TcpTransportStats {
     let connections = 0;
-    for (const peer of this.#peers.values()) connections += peer.connections;
-    return { ...this.#context.traffic, connections, faults: this.#context.faults.counts() };
+    let sharedConnections = 0;
+    for (const peer of this.#peers.values()) {
+      connections += peer.connections;
+      if (peer.isSharing) sharedConnections += 1;
+    }
+    const { traffic, faults } = this.#context;
+    return { ...traffic, connections, sharedConnections, faults: faults.counts() };
   }
 
   async close(): Promise<void> {
     this.#state = "closed";
     this.#cancelBeat();
-    for (const peer of this.#peers.values()) peer.close("closed");
+    this.#finished ??= Promise.all([...this.#peers.values()].map((peer) => peer.finish("closed")));
     this.#peers.clear();
-    await this.#acceptor.close();
+    await Promise.all([this.#acceptor.close(), this.#finished]);
   }
 
   get #isClosed(): boolean {

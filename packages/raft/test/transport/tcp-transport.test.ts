@@ -1,11 +1,12 @@
 import { getEventListeners } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { PeerCertificate } from "node:tls";
 import { freeAddress } from "@titan/platform";
 import { TestAuthority } from "@titan/testkit";
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
 import { toNodeId } from "../../src/core/index.js";
 import { encodeWelcome } from "../../src/transport/tcp-handshake.js";
 import type { TcpTransportOptions } from "../../src/transport/tcp-options.js";
@@ -35,7 +36,7 @@ async function startPair(options: TcpTransportOptions = {}) {
   return { a, b };
 }
 
-test("frames of one event loop iteration are sent in one write", async () => {
+test("a frame is written at once, and those that follow it in the same iteration in one write", async () => {
   const server = await RawServer.listen();
   closers.push(() => server.close());
   const node = await startNode({ peers: { 2: server.address } });
@@ -43,15 +44,15 @@ test("frames of one event loop iteration are sent in one write", async () => {
   const peer = server.peers[0]!;
   peer.say(encodeWelcome({ version: 1, verdict: "welcome", level: 0, from: 2, to: 1 }));
   await until(() => node.states.length === 1);
-  let pieces = 0;
-  peer.socket.on("data", () => {
-    pieces += 1;
-  });
+  using write = vi.spyOn(Socket.prototype, "write");
+  const written = (): number[] =>
+    write.mock.calls
+      .filter((_, at) => (write.mock.contexts[at] as Socket).localPort === peer.socket.remotePort)
+      .map(([chunk]) => chunk.length);
   for (let count = 0; count < 100; count += 1) node.transport.send(B, bytes("frame"));
-  const { bytesSent } = node.transport.stats();
-  await until(() => node.transport.stats().bytesSent === bytesSent + 100 * 13);
+  expect(written()).toEqual([13]);
   await until(() => peer.received.length >= 100 * 13);
-  expect(pieces).toBe(1);
+  expect(written()).toEqual([13, 99 * 13]);
 });
 
 describe("reconnecting to a peer", () => {
