@@ -97,7 +97,7 @@ describe("a host", () => {
     const append = vi.spyOn(log, "append");
     await Promise.all(Array.from({ length: 50 }, () => turn().then(() => group.propose(COMMAND))));
     expect(batches).toEqual([50]);
-    expect(append.mock.calls.filter(([, options]) => options?.sync === true)).toHaveLength(1);
+    expect(append.mock.calls.filter(([, options]) => options?.sync)).toHaveLength(1);
   });
 
   test("does not append a proposal before the end of the turn, when followers get all together", async () => {
