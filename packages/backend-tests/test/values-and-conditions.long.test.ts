@@ -243,7 +243,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     },
   );
 
-  test.each(["id", "sku"])(
+  test.each(["id", "uuid"])(
     "update matches changed and moved array items by their %s",
     async (name) => {
       const line = (label: string, n: number, x?: number) => ({ [name]: label, n, x });
@@ -256,17 +256,8 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
       );
       const kept = [line("c", 2, 3), line("a", 2, 1), line("b", 1, 2), line("d", 1)];
       expect(await stored()).toBe(JSON.stringify(kept));
-      const replace = db.update(
-        key,
-        (old) => (old as object[]).with(0, line("e", 2)),
-        LONG_TIMEOUT,
-      );
-      const isRefused = await replace.then(Boolean, () => "refused");
-      expect([isRefused, await stored()]).toEqual(
-        name === "id"
-          ? [true, JSON.stringify(kept.with(0, line("e", 2)))]
-          : ["refused", JSON.stringify(kept)],
-      );
+      await db.update(key, (old) => (old as object[]).with(0, line("e", 2)), LONG_TIMEOUT);
+      expect(await stored()).toBe(JSON.stringify(kept.with(0, line("e", 2))));
     },
   );
 

@@ -123,6 +123,40 @@ test.each([
   await expect(things.by.a.deleteMany({ lt })).rejects.toThrow(message);
 });
 
+test.each([digits, big])(
+  "an index of numbers as text refuses every ordered query: %#",
+  async (a) => {
+    const indexes = {
+      a: { fields: ["a"] },
+      both: { fields: ["id", "a"] },
+      first: { fields: ["a", "id"] },
+    };
+    const { things } = await open(z.object({ id: z.number(), a }), { indexes });
+    await things.putMany(["9", "100", "25"].map((text, id) => ({ id, a: text })));
+    const { by } = things;
+    for (const query of [
+      () => by.a.list(),
+      () => by.a.list({ reverse: true, limit: 1 }),
+      () => by.a.list({ filter: () => true }),
+      () => by.a.keys().next(),
+      () => by.a.count({ gte: "20" }),
+      () => by.both.deleteMany({ prefix: [1], limit: 1 }),
+      () => by.both.list({ prefix: [1] }),
+    ])
+      await expect(query()).rejects.toThrow("may sort in another order");
+    expect(await by.a.count()).toBe(3);
+    expect((await by.first.list({ prefix: ["25"] })).items).toMatchObject([{ id: 2 }]);
+  },
+);
+
+test.each([iso, millis, day])("an index lists dates in order under a codec: %#", async (a) => {
+  const { things } = await open(z.object({ id: z.number(), a }), {
+    indexes: { a: { fields: ["a"] } },
+  });
+  await things.putMany([9, 25, 10].map((id) => ({ id, a: date(id) })));
+  expect(await Array.fromAsync(things.by.a.keys({ reverse: true }))).toEqual([25, 10, 9]);
+});
+
 test("a number-to-number codec is refused, because its input cannot be told from its output", async () => {
   const a = z.codec(z.number(), z.number(), { decode: (n) => n / 100, encode: (n) => n * 100 });
   const { things, view } = await open(z.object({ id: z.number().catch(0), a }));
@@ -200,12 +234,14 @@ test("a codec that divides by 100 is not applied twice when another field also h
   const setInput = (old: Data) => ({ ...old, at: 8 });
   await expect(things.put({ id: 1, a: 4, at: date(1) })).rejects.toThrow(message);
   await bare.put({ id: 1, a: 400, at: 5 });
-  await expect(things.update(1, setInput)).rejects.toThrow(message);
-  await expect(things.patch(1, { at: 8 })).rejects.toThrow(message);
+  expect(await things.update(1, setInput)).toEqual({ id: 1, a: 4, at: new Date(8) });
+  expect(await things.patch(1, { at: 9 })).toEqual({ id: 1, a: 4, at: new Date(9) });
+  await expect(things.patch(1, { a: 5 })).rejects.toThrow(message);
+  expect(await bare.get(1)).toEqual({ id: 1, a: 400, at: 9 });
   await view.put("k", { id: 1, a: 4, at: date(1) });
   await view.update("k", (old: Data) => ({ ...old, at: date(2) }));
-  await expect(view.update("k", setInput)).rejects.toThrow(message);
-  expect(await view.get("k")).toEqual({ id: 1, a: 4, at: date(2) });
+  await view.update("k", setInput);
+  expect(await view.get("k")).toEqual({ id: 1, a: 4, at: new Date(8) });
 });
 
 test("a field's stored form does not depend on the record's other fields", async () => {

@@ -1,6 +1,8 @@
 /** Lookups of values that no record can have, or that the schema would change. */
 import { Bitcask } from "@titan/bitcask";
 import { createTestServer } from "@titan/client/testing";
+import { type } from "arktype";
+import * as v from "valibot";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { openCollection } from "../src/index.js";
@@ -109,9 +111,9 @@ test.each([
 
 test.each([
   [new Date(5), { gt: 0 }, z.coerce.date()],
-  ["a", { gte: 0 }, z.string()],
-  [1, { lt: "" }, z.number()],
-  [1, { lte: "\uffff" }, z.number()],
+  ["1", { gte: 0 }, z.string()],
+  [1, { lt: "5" }, z.number()],
+  [true, { lte: "true" }, z.boolean()],
 ])(
   'a bound of another type does not mean "no bound", and is refused: %o, %o',
   async (name, query, type) => {
@@ -127,6 +129,21 @@ test.each([
   },
 );
 
+test("a bound of a type that the schema does not allow is refused", async () => {
+  const schema = z.object({ id: z.number(), name: z.string() });
+  const { by } = await openCollection((await openStore()).db, "c", { ...OPTIONS, schema });
+  await expect(by.name.count({ gte: 0 as never })).rejects.toMatchObject(NOT_INDEXABLE);
+});
+
+test.each([
+  ["Valibot", v.object({ id: v.pipe(v.string(), v.toLowerCase()), name: v.string() })],
+  ["ArkType", type({ id: "string.lower", name: "string" })],
+])("get() converts a key by its field's schema of %s", async (_, schema) => {
+  const users = await openCollection((await openStore()).db, "c", { key: "id", schema });
+  const ada = await users.put({ id: "Ada", name: "Ada" });
+  expect(await users.getMany(["ADA", "Bob"])).toEqual([ada, undefined]);
+});
+
 describe.each(["plain", "transformed"])("with a %s object schema", (kind) => {
   type User = { id: string; name: string };
   function open(db: Db, shape: z.ZodRawShape) {
@@ -138,7 +155,6 @@ describe.each(["plain", "transformed"])("with a %s object schema", (kind) => {
   test.each([
     z.string().toLowerCase().min(4).catch("home"),
     z.coerce.string().toLowerCase().min(4).catch("home"),
-    z.string().transform((text) => (text.length < 4 ? "home" : text.toLowerCase())),
   ])(
     "a lookup by an invalid key does not find the record with the fallback key: %#",
     async (slug) => {
@@ -186,8 +202,17 @@ describe.each(["plain", "transformed"])("with a %s object schema", (kind) => {
     await users.getMany(["b", "C"]);
     await users.by.name.get("B");
     await users.by.name.count({ prefix: ["B"] });
-    // A schema that can check only whole records has to read one of them.
-    expect(next).toHaveBeenCalledTimes(kind === "plain" ? 0 : 1);
+    expect(next).not.toHaveBeenCalled();
+  });
+
+  test("a lookup gives its field's schema nothing but the key", async () => {
+    const lower = vi.fn((text: string) => text.toLowerCase());
+    const name = z.string().transform((text) => lower(text));
+    const users = await open((await openStore()).db, { id: z.string(), name });
+    await users.put({ id: "a", name: "a" });
+    lower.mockClear();
+    expect(await users.by.name.get("B")).toBeUndefined();
+    expect(lower.mock.calls).toEqual([["B"]]);
   });
 });
 

@@ -22,6 +22,10 @@ test.each([
   [1, { gte: "2024-a" }],
   [1, { lte: true }],
   ["a", { gte: 0, lt: 100 }],
+  [1, { lt: "a" }],
+  ["a", { gt: 5 }],
+  ["a", { gte: -Infinity }],
+  [false, { lt: 5 }],
 ])(
   "without a schema, a query for a type that the index does not hold is empty: %o",
   async (value, query) => {
@@ -34,11 +38,8 @@ test.each([
   [1, { gte: new Date(0) }],
   [1, { gte: "2024-01" }],
   [1, { gte: "0" }],
-  [1, { lt: "a" }],
   [new Date(0), { lt: 5 }],
   ["3", { lt: 5 }],
-  ["a", { gt: 5 }],
-  ["a", { gte: -Infinity }],
   [1, { gte: 0, lte: "\uffff" }],
   [1, { gte: 0, startsWith: "1" }],
 ])(

@@ -168,3 +168,12 @@ test("REMOVE within a value is refused before a schema can coerce it", async () 
     { admin: false },
   ]);
 });
+
+test("patch() takes a name with a dot only if the schema declares that name", async () => {
+  await using db = await Bitcask.open(":memory:");
+  const page = z.looseObject({ id: z.number(), "og.title": z.string() });
+  const pages = await openCollection(db, "pages", { key: "id", schema: page });
+  await pages.put({ id: 1, "og.title": "old" });
+  expect(await pages.patch(1, { "og.title": "new" })).toEqual({ id: 1, "og.title": "new" });
+  await expect(pages.patch(1, { "og.url": "/" })).rejects.toThrow("has a dot");
+});

@@ -79,6 +79,11 @@ const UNTOUCHED: [string, unknown, unknown][] = [
   ],
   ["equal fallbacks", z.array(role), ["owner", "user", "guest"]],
   ["a transform", lower, "Ada"],
+  [
+    "a transform that acts as a fallback",
+    z.string().transform((text) => (text === "a" ? text : "b")),
+    "c",
+  ],
   ["a coercion", z.coerce.date(), "2030-01-05"],
   ["a filter", known, ["new", "a", "new"]],
   ["sorting", z.array(z.number()).transform((all) => all.toSorted((a, b) => a - b)), [2, 1]],
@@ -86,6 +91,37 @@ const UNTOUCHED: [string, unknown, unknown][] = [
 
 /** The schema of a field, its stored value, a change of it, and what is stored then. */
 const CHANGED: [string, unknown, unknown, Change, unknown][] = [
+  [
+    "a value that is converted together with another",
+    z
+      .object({ unit: z.string(), size: z.number() })
+      .transform(({ unit, size }) => ({ unit: "m", size: unit === "cm" ? size / 100 : size })),
+    { unit: "cm", size: 150, x: 1 },
+    (a) => ({ ...a, size: 2 }),
+    { unit: "m", size: 2, x: 1 },
+  ],
+  [
+    "an array without duplicates",
+    z.array(z.string()).transform((all) => [...new Set(all)]),
+    ["a", "a", "b"],
+    () => ["b"],
+    ["b"],
+  ],
+  [
+    "an item of a sorted array whose items gain a default",
+    z
+      .array(z.object({ n: z.number(), on: z.boolean().default(false) }))
+      .transform((all) => all.toSorted((a, b) => a.n - b.n)),
+    [
+      { n: 2, x: 2 },
+      { n: 1, x: 1 },
+    ],
+    ([a, b]) => [Object.assign(a, { on: true }), b],
+    [
+      { n: 1, on: true, x: 1 },
+      { n: 2, on: false, x: 2 },
+    ],
+  ],
   ["a fallback", role, "owner", () => "admin", "admin"],
   ["a tuple", pair, [1, 2, 3], ([a]) => [a, 5], [1, 5, 3]],
   ["a filtered array", known, ["a", "new", "b"], ([, b]) => [b, "c"], ["new", "b", "c"]],
@@ -100,7 +136,7 @@ const CHANGED: [string, unknown, unknown, Change, unknown][] = [
     "moved items",
     z.array(member),
     [ada, bob],
-    ([a, b]) => [b, { ...a, n: 2 }],
+    ([a, b]) => [b, Object.assign(a, { n: 2 })],
     [bob, { ...ada, n: 2 }],
   ],
   [
@@ -154,7 +190,7 @@ describe.each([
     await expect(replaced).rejects.toThrow("a[0]: update() would drop");
   });
 
-  test("stores defaults and transforms for an unchanged record, but no fallback", async () => {
+  test("stores defaults for an unchanged record, but no transform's output or fallback", async () => {
     const roles = z.array(lower.pipe(z.enum(["user", "admin"])).catch("user"));
     const schema = z.object({
       id: z.number(),
@@ -175,7 +211,6 @@ describe.each([
     for (const change of [(old: Data) => old, (old: Data) => ({ ...old })]) {
       expect(await updated(schema, stored, change)).toEqual({
         ...stored,
-        name: "ada",
         unit: "EUR",
       });
     }
@@ -290,6 +325,52 @@ describe.each([
     await expect(changed(ranking, stored("a", "b"), copy)).rejects.toThrow("made in place");
     const reorder: Change = ([a, b]) => [b, a].map((item, rank) => Object.assign(item, { rank }));
     expect(await changed(ranking, stored("a", "b"), reorder)).toEqual(stored("b", "a"));
+  });
+
+  test("follows a changed copy of an item only by its ID, or if its twins are identical", async () => {
+    const lines = z.array(
+      z.object({ id: z.number().optional(), sku: z.string(), sent: z.boolean() }),
+    );
+    const send: Change = (all) => all.map((one: Data) => ({ ...one, sent: true }));
+    const tea = { sku: "tea", sent: false, wrapped: true };
+    const numbered = [1, 2].map((id) => ({ ...tea, id, wrapped: id }));
+    for (const stored of [[tea, tea], [tea, tea, tea], numbered])
+      expect(await changed(lines, stored, send)).toEqual(send(stored));
+    const sendFirst: Change = ([a, b]) => [{ ...a, sent: true }, b];
+    expect(await changed(lines, [tea, tea], sendFirst)).toEqual(sendFirst([tea, tea]));
+    for (const stored of [[tea], [tea, { ...tea, sku: "cake" }], [tea, { ...tea, wrapped: false }]])
+      await expect(changed(lines, stored, send)).rejects.toThrow("made in place");
+    const replace: Change = () => ["a", "b"].map((sku) => ({ sku, sent: false }));
+    await expect(changed(lines, [tea, tea], replace)).rejects.toThrow("made in place");
+  });
+
+  test("refuses to drop an unknown field that the new value would reject or show", async () => {
+    const a = z.object({ kind: z.literal("a") });
+    const b = z.object({ kind: z.literal("b") });
+    for (const other of [b.strict(), b.extend({ x: z.number().optional() })]) {
+      const switched = changed(z.union([a, other]), { kind: "a", x: 1 }, () => ({ kind: "b" }));
+      await expect(switched).rejects.toThrow("a.x: update() would drop");
+    }
+  });
+
+  test("gives the schema only values that were stored or returned", async () => {
+    const given = new Set<unknown>();
+    const field = z.unknown().transform((value) => {
+      given.add(value);
+      return String(value).toLowerCase();
+    });
+    await updated(recordOf(field), { id: 1, n: 1, a: "Ada", x: 1 }, (old) => old);
+    expect(given).toEqual(new Set(["Ada", "ada"]));
+  });
+
+  test("leaves a field alone whose codec's output is also a valid input", async () => {
+    const uri = z.codec(z.string(), z.string(), { decode: decodeURI, encode: encodeURI });
+    const links = z.array(z.object({ uri, n: z.number() }));
+    const [a, b] = ["a%2520b", "c%2520d"].map((text) => ({ uri: text, n: 1, x: text }));
+    const edit: Change = ([one, two]) => [Object.assign(two, { n: 2 }), one];
+    expect(await changed(links, [a, b], edit)).toEqual([{ ...b, n: 2 }, a]);
+    const assign: Change = ([one, two]) => [Object.assign(one, { uri: "e%20f" }), two];
+    await expect(changed(links, [a, b], assign)).rejects.toThrow("cannot be told apart");
   });
 
   test("stores generated defaults, such as the current time or a counter", async () => {

@@ -5,7 +5,7 @@ import type { Context } from "./context/context.js";
 import { keyForms } from "./context/key-forms.js";
 import { checkCall, type Scope } from "./context/scopes.js";
 import { writeMany } from "./writes/bulk-writes.js";
-import { coercedKeys, keepAsSample } from "./writes/coerced-keys.js";
+import { coercedKeys } from "./writes/coerced-keys.js";
 import { readRecord } from "./writes/generated-values.js";
 import { updateMethods } from "./writes/record-updates.js";
 import { alreadyExists, type RecordWriter } from "./writes/record-writer.js";
@@ -14,7 +14,7 @@ type RecordMethods = Omit<Records<unknown>, "by" | "live" | "clear" | keyof Inde
 
 export function recordMethods(context: Context, scope: Scope, writer: RecordWriter): RecordMethods {
   const { layout, codec } = context;
-  const encode = (record: unknown): EncodedRecord => keepAsSample(context, codec.encode(record));
+  const encode = (record: unknown): EncodedRecord => codec.encode(record);
   const { getCoerced, refuseCoerced } = coercedKeys(context, scope);
   const { toStored } = keyForms(context);
   const bulk = { scope, writer, encode };

@@ -8,7 +8,7 @@
 
 import type { JsonPath } from "../values/json-path.js";
 import { attempt, contentOf, hasParts } from "../values/value-parts.js";
-import { idFieldOf } from "./array-items.js";
+import { idOf } from "./array-items.js";
 
 interface Place {
   readonly path: JsonPath;
@@ -31,16 +31,10 @@ export function placesIn(argument: unknown): ItemPlaces {
   for (const [parent, { path }] of places) {
     for (const [name, part] of Object.entries(parent as object)) {
       if (hasParts(part) && !places.has(part))
-        places.set(part, { path: [...path, name], id: idOf(part) });
+        places.set(part, { path: [...path, name], id: attempt(() => idOf(part)) });
     }
   }
   return places;
-}
-
-function idOf(item: unknown): string | undefined {
-  const field = idFieldOf(item);
-  const id: unknown = field && Object(item)[field];
-  return id === undefined || id === null ? undefined : attempt(() => contentOf(id));
 }
 
 /**
@@ -54,7 +48,7 @@ export function traceItems(trace: ItemTrace, seen: unknown, next: unknown): Map<
     if (!hasParts(given) || !hasParts(output) || !hasParts(data)) return;
     const place = isItem ? trace.places.get(given) : undefined;
     const origin = place?.path.reduce((parent: unknown, step) => Object(parent)[step], seen);
-    const keepsId = place?.id === undefined || place.id === idOf(given);
+    const keepsId = place?.id === undefined || place.id === attempt(() => idOf(given));
     if (hasParts(origin) && keepsId) origins.set(data, origin);
     const areArrays = Array.isArray(given) && Array.isArray(output);
     const parts: unknown = areArrays ? attempt(() => inOrderOf(output, given)) : given;

@@ -9,10 +9,9 @@
  * `extra`. To *undo* an effect is to restore the stored state there, which gives
  * `{ n: 2, extra: true }`. `merge-update.ts` decides which effects are undone.
  */
-import { isRecord } from "@titan/platform";
 import type { JsonPath } from "../values/json-path.js";
-import { hasParts, isSameJson, mapParts } from "../values/value-parts.js";
-import { matchItems } from "./array-items.js";
+import { contentOf, hasFields, hasParts, isSameJson, mapParts } from "../values/value-parts.js";
+import { findStored, matchItems } from "./array-items.js";
 
 /**
  * A difference from the stored value that was caused by the schema, not by the update's function.
@@ -33,6 +32,8 @@ export interface Effect {
   readonly lostItem?: JsonPath;
   /** Whether the enclosing item is now in another array, which may have another schema. */
   readonly hasMoved?: boolean;
+  /** Whether the function saw a stripped value under another name, or an omitted item's duplicate. */
+  readonly isShown?: boolean;
 }
 
 type Undoes = (effect: Effect) => boolean;
@@ -61,7 +62,7 @@ interface Merging {
 export function differences(a: unknown, b: unknown, place = ""): string[] {
   if (Array.isArray(a) && Array.isArray(b) && a.length === b.length)
     return [...new Set(a.flatMap((item, at) => differences(item, b[at], `${place}[]`)))];
-  if (!isRecord(a) || !isRecord(b)) return a === b ? [] : [place];
+  if (!hasFields(a) || !hasFields(b)) return isSameJson(a, b) ? [] : [place];
   return Object.keys({ ...a, ...b }).flatMap((one) =>
     differences(a[one], b[one], `${place}.${one}`),
   );
@@ -71,7 +72,7 @@ export function differences(a: unknown, b: unknown, place = ""): string[] {
 export function mergeJson(versions: Versions<unknown>, path: JsonPath, merging: Merging): unknown {
   const [stored, seen, next] = versions;
   if (isSameJson(stored, seen)) return mergeNew(next, merging);
-  if (versions.every(isRecord)) return mergeFields(versions as Versions<never>, path, merging);
+  if (versions.every(hasFields)) return mergeFields(versions as Versions<never>, path, merging);
   if (versions.every(Array.isArray)) return mergeItems(versions as Versions<never>, path, merging);
   const effect: Effect = { kind: "replaced", path, value: stored, seen };
   if (isSameJson(seen, next) && merging.undoes(effect)) return stored;
@@ -95,7 +96,7 @@ export function movableItems(
     if (Array.isArray(part) && Array.isArray(read)) {
       for (const [index, source] of findStored(part, read).sources.entries())
         if (source >= 0) visit(part[source], read[index], [...path, source]);
-    } else if (isRecord(part) && isRecord(read)) {
+    } else if (hasFields(part) && hasFields(read)) {
       for (const field of Object.keys(read)) visit(part[field], read[field], [...path, field]);
     }
   };
@@ -115,22 +116,6 @@ function mergeNew(next: unknown, merging: Merging): unknown {
   if (item === undefined) return mapParts(next, (part) => mergeNew(part, merging));
   const undoes: Undoes = (effect) => merging.undoes({ ...effect, hasMoved: true });
   return mergeJson([item.stored, seen, next], item.path, { ...merging, undoes });
-}
-
-/**
- * Finds the items of `seen` in the stored array, which the schema may have sorted or filtered.
- * @returns in `sources` the stored index of each seen item, or -1, and in `omitted` the indexes of
- *   the stored items that were not seen
- */
-function findStored(
-  stored: readonly unknown[],
-  seen: readonly unknown[],
-): { sources: number[]; omitted: number[] } {
-  const found = matchItems(stored.map(narrowingTo(seen)), seen).origins;
-  const taken = new Set(found);
-  const omitted = [...stored.keys()].filter((index) => !taken.has(index)).reverse();
-  const sources = found.map((source) => source ?? omitted.pop() ?? -1);
-  return { sources, omitted };
 }
 
 function mergeFields(
@@ -155,9 +140,12 @@ function mergeFields(
       fields.set(field, mergeNew(value, merging));
     }
   }
+  const added = Object.keys(seen).filter((field) => !Object.hasOwn(stored, field));
   for (const [field, value] of Object.entries(stored)) {
     if (Object.hasOwn(seen, field) || Object.hasOwn(next, field)) continue;
-    if (undoes({ kind: "stripped", path: [...path, field], value })) fields.set(field, value);
+    const isShown = added.some((other) => isSameJson(seen[other], value));
+    if (undoes({ kind: "stripped", path: [...path, field], value, isShown }))
+      fields.set(field, value);
   }
   return Object.fromEntries(fields);
 }
@@ -170,7 +158,11 @@ function mergeItems(
   const { undoes } = merging;
   const { sources, omitted } = findStored(stored, seen);
   const isMoved = omitted.length > 0 || sources.some((source, index) => source !== index);
-  if (isMoved && isSameJson(seen, next) && undoes({ kind: "replaced", path, value: stored })) {
+  if (
+    isMoved &&
+    isSameJson(seen, next) &&
+    undoes({ kind: "replaced", path, value: stored, seen })
+  ) {
     return stored;
   }
   const mergeItem = (index: number | undefined, item: unknown, how: Merging): unknown => {
@@ -185,7 +177,7 @@ function mergeItems(
     const successor = index < next.length && origins[index] === undefined ? next : seen;
     const report: Undoes = (effect) => undoes({ ...effect, lostItem: [...path, index] });
     // An item that is no object has no hidden fields, unless it is JSON text.
-    const how = typeof seen[index] === "object" ? report : () => false;
+    const how = hasParts(seen[index]) ? report : () => false;
     mergeItem(index, successor[index], { ...merging, undoes: how, movable: undefined });
   }
   const items = next.map((item, at) => [mergeItem(origins[at], item, merging)]);
@@ -195,11 +187,14 @@ function mergeItems(
   // possible.
   const end = origins.findLastIndex((index) => index !== undefined && index !== ELSEWHERE) + 1;
   const isOmitted = new Set(omitted);
+  const shown = new Set(omitted.length > 0 ? seen.map(contentOf) : []);
   let before: number | undefined;
   for (let source = stored.length - 1; source >= 0; source--) {
     before = places.get(source) ?? before;
+    if (!isOmitted.has(source)) continue;
     const value = stored[source];
-    if (isOmitted.has(source) && undoes({ kind: "omitted", path: [...path, source], value })) {
+    const isShown = shown.has(contentOf(value));
+    if (undoes({ kind: "omitted", path: [...path, source], value, isShown })) {
       items[before ?? Math.min(Math.max(end, source), next.length)]?.unshift(value);
     }
   }
@@ -219,22 +214,4 @@ function sameObjects(
     indexes.delete(origin);
     return index ?? (movable?.has(origin) ? ELSEWHERE : undefined);
   });
-}
-
-/** Makes a function that reduces a value to the fields that any of `samples` has, in their order. */
-function narrowingTo(samples: readonly unknown[]): (value: unknown) => unknown {
-  if (samples.length === 0) return (value) => value;
-  const parts = new Map<string, unknown[]>();
-  for (const [field, part] of samples.filter(isRecord).flatMap(Object.entries)) {
-    const known = parts.get(field) ?? [];
-    known.push(part);
-    parts.set(field, known);
-  }
-  const fields = [...parts].map(([field, known]) => [field, narrowingTo(known)] as const);
-  const narrowItem = narrowingTo(samples.filter(Array.isArray).flat());
-  return (value) => {
-    if (!isRecord(value)) return Array.isArray(value) ? value.map(narrowItem) : value;
-    const present = fields.filter(([field]) => Object.hasOwn(value, field));
-    return Object.fromEntries(present.map(([field, narrow]) => [field, narrow(value[field])]));
-  };
 }

@@ -9,7 +9,7 @@ import {
   type Remove,
   type ResolvedCodec,
 } from "../values/values.js";
-import { completeUpdate, noteArgument } from "./value-changes.js";
+import { completeUpdate, encodeChange, noteArgument } from "./value-changes.js";
 
 /** Lets the changes of one process queue for their keys, so that they do not keep conflicting. */
 interface Contention {
@@ -86,7 +86,7 @@ export function applyChange<V, W>(
       checkUntouched(argument, () => decode(old));
       return { next: undefined, result: decode(old) };
     }
-    const encoded = coding.encode(value as W);
+    const encoded = encodeChange(coding.codec, old, value, () => coding.encode(value as W));
     if (old !== undefined) coding.codec.checkUpdate?.(value);
     const bytes = completeUpdate(coding.codec, old, encoded, shown, value);
     const next = coding.accept?.(bytes) ?? bytes;

@@ -9,6 +9,7 @@ import { reasonOf } from "@titan/platform";
 import { toLatin1 } from "../keys/key-span.js";
 import { formatPath, type JsonPath } from "../values/json-path.js";
 import { decodeJson, encodeJson } from "../values/json-values.js";
+import { storedKindsAt } from "../values/libraries/stored-kinds.js";
 import { attempt } from "../values/value-parts.js";
 import type { ResolvedCodec } from "../values/values.js";
 import { type ItemPlaces, placesIn } from "./item-identity.js";
@@ -18,16 +19,28 @@ const LONG_INTEGER = /(?:^|[:,[\s])-?\d{16}/;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 const DECIMAL = /^-?(?:0|[1-9][0-9]*)$/;
 const MAX_COUNTER_BYTES = String(Number.MIN_SAFE_INTEGER).length;
-/** A schema that refuses all of these for the same reason is taken to read no numbers. */
-const SAMPLE_COUNTERS = [0, 1, -1, 10, 50, 100, 1000, 1_000_000];
-const rejectsNumbers = new WeakMap<object, boolean>();
 
 /** The argument of an update's function, as it was before the call. */
 interface Shown {
-  readonly argument: unknown;
   readonly bytes: Uint8Array;
   /** Where each object was within the argument. It is missing if the schema hides nothing. */
   readonly places: ItemPlaces | undefined;
+}
+
+/** Encodes a value that is made from the one that was read from `old`. */
+export function encodeChange(
+  codec: ResolvedCodec<unknown>,
+  old: Uint8Array | undefined,
+  value: unknown,
+  encode: () => Uint8Array = () => codec.encode(value),
+): Uint8Array {
+  try {
+    return encode();
+  } catch (error) {
+    const bytes = old && codec.encodeUntouched?.(value, old);
+    if (bytes === undefined) throw error;
+    return bytes;
+  }
 }
 
 /** Records what {@link completeUpdate} needs to know of `argument`, which was decoded from `old`. */
@@ -37,10 +50,9 @@ export function noteArgument(
   argument: unknown,
 ): Shown | undefined {
   if (old === undefined || codec.kind !== "schema") return undefined;
-  const bytes = attempt(() => codec.encode(argument));
+  const bytes = attempt(() => encodeChange(codec, old, argument));
   if (bytes === undefined) return undefined;
   return {
-    argument,
     bytes,
     places: Buffer.compare(bytes, old) === 0 ? undefined : placesIn(argument),
   };
@@ -60,17 +72,17 @@ export function completeUpdate(
   result?: unknown,
 ): Uint8Array {
   if (old === undefined || codec.kind === "bytes" || codec.kind === "custom") return next;
-  const rewrite = (bytes: Uint8Array): Uint8Array => codec.encode(codec.decode(bytes));
-  const seen = codec.kind === "schema" ? (shown?.bytes ?? attempt(() => rewrite(old))) : undefined;
+  const rewrite = (bytes: Uint8Array): Uint8Array =>
+    encodeChange(codec, bytes, codec.decode(bytes));
+  const { schema } = codec;
+  const seen = schema && (shown?.bytes ?? attempt(() => rewrite(old)));
   let complete = next;
-  if (seen !== undefined && Buffer.compare(seen, old) !== 0) {
+  if (schema && seen && Buffer.compare(seen, old) !== 0) {
     const read = (value: unknown): unknown => decodeJson(rewrite(encodeJson(value)));
     const text = JSON.stringify(decodeJson(seen));
-    const returned = shown && result === shown.argument ? text : undefined;
     const trace = shown?.places && { places: shown.places, result, output: codec.decode(next) };
     const versions = { stored: decodeJson(old), shown: text, next: decodeJson(next) };
-    const { schema } = codec;
-    complete = encodeJson(mergeUpdate({ ...versions, read, returned, trace, schema }));
+    complete = encodeJson(mergeUpdate({ ...versions, read, trace, schema }));
   }
   checkIntegers(toLatin1(old), complete);
   return complete;
@@ -110,25 +122,10 @@ export function checkCounter(codec: ResolvedCodec<unknown>, sum: number): void {
   );
 }
 
-/**
- * Whether the result of {@link checkCounter} can depend on the sum. It does not for a schema of
- * records, which rejects all sample numbers with the same message.
- */
-export function constrainsCounters(codec: ResolvedCodec<unknown>): boolean {
-  if (codec.kind !== "schema") return codec.kind === "custom";
-  if (!rejectsNumbers.has(codec)) {
-    const samples = [...SAMPLE_COUNTERS, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER];
-    const problems = samples.map((sample) => {
-      try {
-        codec.decode(Buffer.from(String(sample)));
-        return "";
-      } catch (error) {
-        return reasonOf(error).replaceAll(/-?\d+/g, "N");
-      }
-    });
-    rejectsNumbers.set(codec, problems[0] !== "" && new Set(problems).size === 1);
-  }
-  return rejectsNumbers.get(codec) === false;
+/** Whether the result of {@link checkCounter} can depend on the sum. It cannot for a schema of records. */
+export function constrainsCounters({ kind, schema }: ResolvedCodec<unknown>): boolean {
+  if (schema === undefined) return kind === "custom";
+  return storedKindsAt(schema, []).some((stored) => stored !== "other");
 }
 
 /**

@@ -11,11 +11,11 @@
  */
 
 import { featuresOf } from "./libraries/structure.js";
-import { mapFields } from "./schema-fields.js";
+import { mapFields, outputOf } from "./schema-fields.js";
 import { SchemaInputs } from "./schema-inputs.js";
 import { conform, type StandardSchema } from "./standard-schema.js";
-import { hasSymbol, isSameJson } from "./value-parts.js";
-import { checkUnambiguous, storedForm } from "./zod-codecs.js";
+import { contentOf, hasSymbol, isSameJson } from "./value-parts.js";
+import { checkUnambiguous, isAmbiguous, storedForm, storedFormOfRead } from "./zod-codecs.js";
 
 /** How the caller writes JSON. The first two methods throw for a value that JSON would damage. */
 export interface JsonWriter<Json> {
@@ -82,15 +82,43 @@ export class SchemaEncoder<Json extends { readonly text: string }> {
   }
 
   /**
+   * Encodes the result of an update that has left an ambiguous field as it was read from `stored`.
+   * Such a field is known to be an output.
+   * @returns undefined if `stored` has no ambiguous field
+   */
+  encodeUntouched(value: unknown, stored: unknown): Encoded<Json> | undefined {
+    const inputs = new Map<string, unknown>();
+    // An item may have moved within its array.
+    const keyOf = (name: string, output: unknown): string =>
+      `${name.replaceAll(/(?<=^|\.)\d+(?=\.|$)/g, "")} ${contentOf(output)}`;
+    this.#mapCodecs(stored, (field, part, name) => {
+      const output = outputOf(field, part);
+      if (isAmbiguous(field, output)) inputs.set(keyOf(name, output), part);
+      return part;
+    });
+    if (inputs.size === 0) return undefined;
+    const input = this.#mapCodecs(value, (field, part, name) => {
+      if (!inputs.has(keyOf(name, part))) checkUnambiguous(field, part, name);
+      return inputs.get(keyOf(name, part)) ?? part;
+    });
+    return this.encodeRead(this.parse(input, true));
+  }
+
+  /** As `encode`, for what a read has returned. */
+  encodeRead(output: unknown): Encoded<Json> {
+    return this.encode(output, storedFormOfRead);
+  }
+
+  /**
    * Encodes an output as its own JSON, or else with each codec's field in its stored form.
    * @throws TypeError unless the result reads back
    */
-  encode(output: unknown): Encoded<Json> {
+  encode(output: unknown, formOf: typeof storedForm = storedForm): Encoded<Json> {
     try {
       return this.encodeAsIs(output);
     } catch (error) {
       if (!featuresOf(this.#schema).hasCodec) throw error;
-      return this.encodeBy(output, (value) => this.#mapCodecs(value, storedForm));
+      return this.encodeBy(output, (value) => this.#mapCodecs(value, formOf));
     }
   }
 

@@ -43,6 +43,8 @@ interface Encoding {
   encode(value: unknown): Uint8Array;
   /** @throws TypeError if the result of an update holds a symbol, such as `REMOVE` */
   checkUpdate(value: unknown): void;
+  /** Encodes a change of `old` that `encode` has refused, if the reason is a field that is unchanged. */
+  encodeUntouched(value: unknown, old: Uint8Array): Uint8Array | undefined;
 }
 
 export function encodingWithSchema(schema: StandardSchema): Encoding {
@@ -101,6 +103,10 @@ export function encodingWithSchema(schema: StandardSchema): Encoding {
       if (featuresOf(schema).hasCodec && !isSame(reverse(schema, value), JSON.parse(text)))
         encoder.checkCodecs(value);
       return Buffer.from(text, "utf8");
+    },
+    encodeUntouched(value, old) {
+      const encoded = encoder.encodeUntouched(value, decodeJson(old));
+      return encoded && Buffer.from(encoded.json.text, "utf8");
     },
     checkUpdate: (value) => encoder.refuseSymbols(value),
   };

@@ -23,6 +23,11 @@ export function hasParts(value: unknown): value is Parts {
   return Object.prototype.toString.call(value) === "[object Object]";
 }
 
+/** As {@link hasParts}, but not for an array. */
+export function hasFields(value: unknown): value is Parts {
+  return hasParts(value) && !Array.isArray(value);
+}
+
 /** Whether `value` holds nothing that needs a conversion, such as a date or a bigint. */
 export function isPlainData(value: unknown, depth: number = 0): boolean {
   if (typeof value !== "object" || value === null) return typeof value !== "bigint";

@@ -150,6 +150,8 @@ export interface ResolvedCodec<V> extends ValueCodec<V> {
   readonly encodeText?: (value: unknown) => string;
   /** Checks the result of an update. It throws if `encode` may have misinterpreted that result. */
   readonly checkUpdate?: (value: unknown) => void;
+  /** Encodes a change of `old` that `encode` has refused, if the reason is a field that is unchanged. */
+  readonly encodeUntouched?: (value: unknown, old: Uint8Array) => Uint8Array | undefined;
 }
 
 /** The codec that `option` names. @param warns whether plain JSON reports what it converts */

@@ -14,8 +14,14 @@ import { attempt, contentOf, isPlainData } from "./value-parts.js";
  * @throws TypeError if the codec gives no single stored form
  */
 export function storedForm(field: StandardSchema, output: unknown, name: string): unknown {
+  const stored = storedFormOfRead(field, output, name);
+  if (stored !== output) checkUnambiguous(field, output, name);
+  return stored;
+}
+
+/** As {@link storedForm}, for a value that a read has returned, and that is therefore no input. */
+export function storedFormOfRead(field: StandardSchema, output: unknown, name: string): unknown {
   if (!featuresOf(field).hasCodec || readsBack(field, output)) return output;
-  checkUnambiguous(field, output, name);
   const input = reverse(field, output);
   if (input === undefined) return output;
   if (isSame(input, reverse(field, output))) return input;
@@ -25,7 +31,7 @@ export function storedForm(field: StandardSchema, output: unknown, name: string)
 }
 
 /** Whether `value` is an output of the field's codec, and also the input for another output. */
-function isAmbiguous(field: StandardSchema, value: unknown): boolean {
+export function isAmbiguous(field: StandardSchema, value: unknown): boolean {
   if (!featuresOf(field).hasCodec || !isPlainData(value)) return false;
   const asInput = outputOf(unwrapped(field), value);
   if (asInput === undefined || isSame(asInput, value)) return false;

@@ -14,6 +14,9 @@ import { warnOnce } from "@titan/platform/portable-checks";
 import { notIndexable } from "../../format/key-values.js";
 import { show } from "../../model/errors.js";
 
+/** A date or time without an offset. */
+const ISO_TIME = /^(\d{4}(-\d\d){0,2}([T ][\d:.]+Z?)?|\d\d:[\d:.]+)$/i;
+
 /**
  * The stored form of a value in a query. An input of the codec is returned as it is.
  * @param codecs those of the field at `path`
@@ -30,6 +33,10 @@ export function toStoredValue(
     const json = jsonOf(value);
     const read = json === value ? outputOf(unwrapped(codec), value) : undefined;
     if (read !== undefined && (!isBound || storedForm(codec, read, path) === read)) continue;
+    if (read !== undefined) {
+      checkOrder([codec], path, value);
+      continue;
+    }
     const stored = storedForm(codec, value, path);
     if (jsonOf(stored) === json) {
       if (json !== value) warnOfTwoForms(codec, path, value);
@@ -37,13 +44,34 @@ export function toStoredValue(
     }
     const isExact = jsonOf(outputOf(codec, stored)) === json;
     if (isExact && (!isBound || keepsOrder(value, stored))) return stored;
-    const problem = isExact ? "may sort in another order" : "stands for another value";
+    if (isExact) throw unordered(path, stored);
     throw notIndexable(
       `the field "${path}"`,
-      `has a codec that stores the query's value as ${show(stored)}, which ${problem}; pass the stored form to compare by that`,
+      `has a codec that stores the query's value as ${show(stored)}, which stands for another value; pass the stored form to compare by that`,
     );
   }
   return value;
+}
+
+/**
+ * Refuses to order records by stored text that stands for another value, as "100" for a number. A
+ * stored number is taken to be the value's rank, as cents are for an amount.
+ * @throws CollectionError `COLLECTION_NOT_INDEXABLE`
+ */
+export function checkOrder(codecs: readonly StandardSchema[], path: string, stored: unknown): void {
+  if (typeof stored !== "string") return;
+  const values = codecs
+    .map((codec) => outputOf(unwrapped(codec), stored))
+    .filter((one) => one !== undefined);
+  if (values.length > 0 && !values.some((value) => keepsOrder(value, stored)))
+    throw unordered(path, stored);
+}
+
+function unordered(path: string, stored: unknown): Error {
+  return notIndexable(
+    `the field "${path}"`,
+    `has a codec that stores values such as ${show(stored)}, which may sort in another order; query it by exact values only, or store it as a number, a bigint or a date`,
+  );
 }
 
 /**
@@ -63,11 +91,17 @@ function jsonOf(value: unknown): unknown {
 }
 
 /**
- * Whether the stored form is known to sort as the values do. That is known only for a date that is
- * stored as milliseconds, as seconds or as the beginning of its ISO string.
+ * Whether the stored form is known to sort as the values do: it is the value itself, or a time as
+ * milliseconds, as seconds or in ISO form.
  */
 function keepsOrder(value: unknown, stored: unknown): boolean {
-  if (!isDate(value)) return false;
-  if (typeof stored === "string") return value.toJSON().startsWith(stored);
-  return stored === value.getTime() || stored === value.getTime() / 1000;
+  if (typeof value === "boolean")
+    return [value, Number(value), String(value)].includes(stored as never);
+  if (typeof value === "bigint" && typeof stored === "number") return Number(value) === stored;
+  if (value instanceof URL) return value.href === stored;
+  if (typeof value !== "object" || value === null) return value === stored;
+  const { epochMilliseconds, [Symbol.toStringTag]: tag } = Object(value);
+  const time: unknown = isDate(value) ? value.getTime() : epochMilliseconds;
+  if (typeof stored === "number") return stored === time || stored === Number(time) / 1000;
+  return (isDate(value) || String(tag).startsWith("Temporal.")) && ISO_TIME.test(String(stored));
 }

@@ -18,7 +18,7 @@ import type { Scope } from "../context/scopes.js";
 import type { FindPending } from "../plans/pending-entries.js";
 import type { QueryPlan, QueryTarget } from "../plans/query-plan.js";
 import { markProvisional, settleRows, storeRows } from "./provisional-rows.js";
-import { checkBounds } from "./query-bounds.js";
+import { checkBounds, checkOrdered } from "./query-bounds.js";
 import { entriesOf, MAX_ROWS, skipEntries } from "./query-entries.js";
 import { fetchRows, type PageRows, type Wanted } from "./query-fetch.js";
 import {
@@ -45,8 +45,16 @@ export const PAGE_BYTES = 2 ** 30;
 
 export type PageReader = (plan: QueryPlan, wanted: Wanted) => Promise<PageRows>;
 
-/** Reads in one call where that is possible, and otherwise in a transaction. */
-export function pageReader(context: Context, scope: Scope, target: QueryTarget): PageReader {
+/**
+ * Reads in one call where that is possible, and otherwise in a transaction.
+ * @param isOrdered whether the order of the rows matters to the caller
+ */
+export function pageReader(
+  context: Context,
+  scope: Scope,
+  target: QueryTarget,
+  isOrdered = true,
+): PageReader {
   const querying = { context, scope, target };
   const inTransaction = (
     plan: QueryPlan,
@@ -97,6 +105,7 @@ export function pageReader(context: Context, scope: Scope, target: QueryTarget):
     }
     if (wanted.kind !== "unique" && wanted.after === plan.after) {
       const ends = [found.rows[0]?.position, found.rows.at(-1)?.position];
+      if (isOrdered) checkOrdered(querying, plan, ends);
       await checkBounds(querying, plan, ends);
     }
     return found;

@@ -7,7 +7,14 @@
  * for numbers. The keys that the query has matched (its *positions*; see `plans/query-plan.ts`)
  * usually show the field's type, so most checks need no extra read.
  */
-import { classifyError, IF_GRANTED, storedKindsAt, type TransactionRange } from "@titan/kv-common";
+import {
+  classifyError,
+  codecsAt,
+  IF_GRANTED,
+  schemasAt,
+  storedKindsAt,
+  type TransactionRange,
+} from "@titan/kv-common";
 import { stepsOf } from "../../format/defaults.js";
 import type { Field } from "../../format/field-paths.js";
 import {
@@ -18,10 +25,11 @@ import {
   SEPARATOR,
 } from "../../format/key-values.js";
 import { CollectionError, show } from "../../model/errors.js";
+import { checkOrder } from "../codec/stored-bounds.js";
 import type { Listed } from "../context/scopes.js";
 import { planAt, split } from "../plans/merged-plans.js";
-import { isInRange, isWithin, type Querying, type QueryPlan, typeAt } from "../plans/query-plan.js";
-import { coerced, coercionOf, probe } from "../writes/coerced-keys.js";
+import { isInRange, type Querying, type QueryPlan, typeAt } from "../plans/query-plan.js";
+import { coerced, fieldOutput } from "../writes/coerced-keys.js";
 import { readyIndex, storedRange } from "./query-rows.js";
 
 const TYPES = new Map([
@@ -29,11 +37,6 @@ const TYPES = new Map([
   ["#n:", { kind: "number", plural: "numbers" }],
   ["#s:", { kind: "string", plural: "strings or dates" }],
 ]);
-/**
- * If no entry within the query's prefix has the bound's type, this many entries of the whole index
- * are searched for it.
- */
-const SAMPLE = 1000;
 const STORED_DATE = /^#s:\d{4}-\d\d-\d\d(t[\d:.]+(z|[+-][\d:]+)?)?(#|$)/i;
 const DATE_TEXT = /\d{4}-\d\d|\d\d:\d\d|\d[./]\d{4}|\d \d{4}/;
 /**
@@ -83,6 +86,25 @@ export async function checkBounds(
 }
 
 /**
+ * Throws if the matches at `positions` are ordered by a field whose codec does not keep the order.
+ * Records can always be listed by ascending primary key, since that is the only way to list them all.
+ * @throws CollectionError `COLLECTION_NOT_INDEXABLE`
+ */
+export function checkOrdered(
+  querying: Querying,
+  { values, reverse }: QueryPlan,
+  positions: readonly (string | undefined)[],
+): void {
+  const { context, target } = querying;
+  if (target.toStored === undefined || (target.index === undefined && !reverse)) return;
+  for (const [at, path] of pathsOf(querying).entries()) {
+    const codecs = at < values.length ? [] : codecsAt(context.codec.schema, stepsOf(path));
+    for (const position of codecs.length > 0 ? positions : [])
+      if (position) checkOrder(codecs, path, decodeParts(position)[at]);
+  }
+}
+
+/**
  * Checks each range of `anyOf` or `allOf`, since the matches of one say nothing about the others.
  * Their values may change between pages, so a cursor is no exception. Most ranges need no read.
  */
@@ -102,16 +124,11 @@ async function checkMerged(
   for (const { base } of matched)
     for (const [at, value] of bases.get(base)?.entries() ?? [])
       typesOf(target.fields[at] as Field).add(typeOf(value));
-  const coerce = await coercionOf(
-    context,
-    pathsOf(querying).slice(0, plan.values.length),
-    plan.options,
-  );
   const mayMisreadDates = needsMatch(plan) || (isDeletion && plan.type === "#s:");
   let first: Promise<Listed[] | undefined> | undefined;
   for (const [base, values] of bases) {
     const hasOtherForm =
-      coerce(values) !== undefined ||
+      coerced(context, pathsOf(querying), values) !== undefined ||
       values.some((value, at) => mayHaveOtherType(target.fields[at] as Field, value));
     const hasDoubtfulBound =
       field !== undefined && (mayMisreadDates || !typesOf(field).has(plan.type));
@@ -170,44 +187,44 @@ async function checkRange(
       plan.type === "#s:" &&
       (await misreadsDates(querying, plan, { name, value }, parts, isDeletion));
     if (isMisread) refuse("dates in another form");
-    const other = hasMatch ? undefined : await otherTypeOf(querying, plan, field, value);
+    const other = hasMatch ? undefined : await otherTypeOf(querying, plan, value);
     if (other !== undefined) refuse(other);
   }
 }
 
-/** Names what the field holds, if a bound that has matched nothing has the wrong type for it. */
+/**
+ * Names what the field holds, if a bound that has matched nothing has the wrong type for it. Unless
+ * the schema declares the field's types, the bound has to be another form of the stored values.
+ */
 async function otherTypeOf(
   querying: Querying,
   plan: QueryPlan,
-  field: Field,
   value: unknown,
 ): Promise<string | undefined> {
-  const { codec } = querying.context;
-  const { type, base, values } = plan;
-  const path = pathsOf(querying)[values.length] as string;
-  const kinds: readonly string[] = codec.schema
-    ? storedKindsAt(codec.schema, stepsOf(path))
-    : ["unknown"];
-  const declared = [...TYPES].filter(([, { kind }]) => kinds.includes(kind));
-  if (declared.some(([tag]) => tag === type) || typesOf(field).has(type)) return undefined;
-  if (!kinds.includes("unknown"))
-    return declared.map(([, { plural }]) => plural).join(" and ") || "no such values";
-  const part = await findPart(querying, plan, type);
-  const found = typeAt(part, "");
-  if (found === type) typesOf(field).add(type);
-  if (found === type || !TYPES.has(found)) return undefined;
-  if (codec.hasSchema) {
-    const output = await outputAt(querying, plan, values.length, value);
-    const isAllowed = typeOf(output) === type || codec.description.allows(path, value);
-    return isAllowed ? undefined : TYPES.get(found)?.plural;
-  }
-  // Without a schema, the field may come to hold any type. But a bound is meant for the stored
-  // values if they lie on its open side, or if it is another form of them.
-  const isOtherForm =
-    type === "#s:"
-      ? converted(value, found) !== undefined || DATE_TEXT.test(String(jsonOf(value)))
-      : found === "#s:" && converted(decodeParts(part)[0], type) !== undefined;
-  return isOtherForm || isWithin(plan.untyped, base + part) ? TYPES.get(found)?.plural : undefined;
+  const at = plan.values.length;
+  const declared = declaredTypes(querying, at);
+  if (declared?.includes(plan.type)) return undefined;
+  if (declared)
+    return declared.map((type) => TYPES.get(type)?.plural).join(" and ") || "no such values";
+  const output = fieldOutput(querying.context, pathsOf(querying)[at] as string, value);
+  if (typeOf(output) === plan.type) return undefined;
+  const isFormOf = (type: string, stored: unknown): boolean => {
+    if (type === typeOf(output)) return true;
+    if (type === "#s:") return converted(stored, plan.type) !== undefined;
+    const isDate = type === "#n:" && DATE_TEXT.test(String(jsonOf(value)));
+    return plan.type === "#s:" && (isDate || converted(value, type) !== undefined);
+  };
+  const held = await heldInstead(querying, plan, at, plan.type);
+  return TYPES.get(held.find(({ type, stored }) => isFormOf(type, stored))?.type ?? "")?.plural;
+}
+
+/** The types that the schema allows for the field at position `at`, if its structure tells. */
+function declaredTypes(querying: Querying, at: number): string[] | undefined {
+  const { schema } = querying.context.codec;
+  const kinds: readonly string[] | undefined =
+    schema && storedKindsAt(schema, stepsOf(pathsOf(querying)[at] as string));
+  if (kinds === undefined || kinds.includes("unknown")) return undefined;
+  return [...TYPES].filter(([, { kind }]) => kinds.includes(kind)).map(([type]) => type);
 }
 
 /**
@@ -228,14 +245,13 @@ async function misreadsDates(
   if (/\d{4}/.test(text) && !Number.isNaN(Date.parse(text)))
     return misplacesDate(querying, plan, name, text, isDeletion);
   if (!parts.every((one) => STORED_DATE.test(one))) return false;
-  const outputOf = (one: unknown): Promise<unknown> =>
-    outputAt(querying, plan, plan.values.length, one);
-  const hasDates = parts.length > 0;
-  if (hasDates && isDeletion) return true;
-  const areDates = hasDates || (await outputOf(new Date().toJSON())) instanceof Date;
-  return (
-    areDates && querying.context.codec.hasSchema && typeof (await outputOf(value)) !== "string"
-  );
+  if (parts.length > 0 && isDeletion) return true;
+  // Among dates, a read may compare with other text only if the schema takes that as text.
+  const { context } = querying;
+  const path = pathsOf(querying)[plan.values.length] as string;
+  if (schemasAt(context.codec.schema, stepsOf(path)).length === 0) return false;
+  if (typeof fieldOutput(context, path, value) === "string") return false;
+  return parts.length > 0 || STORED_DATE.test((await partAt(querying, plan, "#s:")) ?? "");
 }
 
 /**
@@ -279,20 +295,20 @@ async function checkPrefix(
   isMissed?: (other: string) => Promise<boolean>,
 ): Promise<void> {
   const { context, target } = querying;
-  const { values, base, options } = plan;
-  const paths = pathsOf(querying).slice(0, values.length);
-  const meant = (await coerced(context, paths, values, options)) ?? [...values];
+  const { values, base } = plan;
+  const paths = pathsOf(querying);
   let other = "";
-  for (const [at, value] of meant.entries()) {
-    const [field, type] = [target.fields[at] as Field, typeOf(value)];
+  const meant: unknown[] = [];
+  for (const [at, given] of values.entries()) {
+    const field = target.fields[at] as Field;
+    const output = fieldOutput(context, paths[at] as string, given);
     // If the schema turns a number into another number, as by rounding, that is a different value
     // and not a different form. Keep the given one.
-    if (type === "#n:" && typeof values[at] === "number") meant[at] = values[at];
-    const isKnown = type === "" || typesOf(field).has(type);
-    if (!isKnown && typeOf(await outputAt(querying, plan, at, value)) !== type) {
-      const found = typeAt(await findPart(querying, { ...plan, base: other }, type, at), "");
-      if (found === type) typesOf(field).add(type);
-      else meant[at] = converted(value, found, true) ?? value;
+    meant[at] = typeof given === "number" && typeof output === "number" ? given : (output ?? given);
+    if (output === undefined && mayHaveOtherType(field, given)) {
+      const held = await heldInstead(querying, { ...plan, base: other }, at, typeOf(given));
+      const forms = held.map(({ type }) => converted(given, type, true));
+      meant[at] = forms.find((form) => form !== undefined) ?? given;
     }
     other += field.lookupOf(meant[at]);
   }
@@ -326,17 +342,6 @@ function typeOf(value: unknown): string {
   return value === undefined || value === null ? "" : typeAt(encodeLookup(value, ""), "");
 }
 
-/** Returns the schema's output for a value in the field at position `at`. */
-async function outputAt(
-  querying: Querying,
-  plan: QueryPlan,
-  at: number,
-  value: unknown,
-): Promise<unknown> {
-  const outputOf = await probe(querying.context, pathsOf(querying).slice(at, at + 1), plan.options);
-  return outputOf([jsonOf(value)])?.[0];
-}
-
 function pathsOf({ context, target }: Querying): readonly string[] {
   return target.index?.fields ?? [context.layout.keyPath];
 }
@@ -352,27 +357,41 @@ function refusal({ target: { index } }: Querying, message: string): CollectionEr
 }
 
 /**
- * Finds an example of what the field at position `at` holds, as a part of a key. It prefers a part
- * of `type`, and otherwise gives the last part within the query's prefix, or "" if there is none.
+ * If the field at position `at` has no value of `type` after the plan's base, this gives a value of
+ * each type that it has there.
  */
-async function findPart(
+async function heldInstead(
   querying: Querying,
   plan: QueryPlan,
+  at: number,
   type: string,
-  at: number = plan.values.length,
-): Promise<string> {
-  const { base } = plan;
-  const start = startOf(querying, plan);
-  const partsAt = async (prefix: string, limit: number): Promise<string[]> => {
-    const range = { prefix: start + prefix, reverse: true, limit };
-    const found = (await scanIfGranted(querying, range, plan)) ?? [];
-    return found.map(({ key }) => SEPARATOR + key.slice(start.length).split(SEPARATOR)[at + 1]);
-  };
-  const [last = ""] = await partsAt(base + SEPARATOR, 1);
-  if (last.startsWith(type) || !TYPES.has(typeAt(last, ""))) return last;
-  const [own] = await partsAt(base + type, 1);
-  if (own !== undefined || base === "") return own ?? last;
-  return (await partsAt(SEPARATOR, SAMPLE)).find((part) => part.startsWith(type)) ?? last;
+): Promise<{ type: string; stored: unknown }[]> {
+  const types = typesOf(querying.target.fields[at] as Field);
+  if (types.has(type)) return [];
+  const last = await partAt(querying, plan, SEPARATOR, true);
+  if (last === undefined || !TYPES.has(typeAt(last, ""))) return [];
+  if (last.startsWith(type) || (await partAt(querying, plan, type)) !== undefined) {
+    types.add(type);
+    return [];
+  }
+  const starts = [...TYPES.keys()].filter((other) => other !== type);
+  const parts = await Promise.all(starts.map((start) => partAt(querying, plan, start)));
+  return [last, ...parts].flatMap((part) =>
+    part === undefined ? [] : [{ type: typeAt(part, ""), stored: decodeParts(part)[0] }],
+  );
+}
+
+/** The first or last part after the plan's base that begins with `start`. */
+async function partAt(
+  querying: Querying,
+  plan: QueryPlan,
+  start: string,
+  reverse = false,
+): Promise<string | undefined> {
+  const base = startOf(querying, plan) + plan.base;
+  const range = { prefix: base + start, reverse, limit: 1 };
+  const [found] = (await scanIfGranted(querying, range, plan)) ?? [];
+  return found && SEPARATOR + found.key.slice(base.length).split(SEPARATOR)[1];
 }
 
 /**

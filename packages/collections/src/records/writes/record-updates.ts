@@ -7,7 +7,16 @@
  * For example, `patch(7, { city: "Rome" })` reads and decodes record 7, sets its city, validates the
  * result, and writes it with its index entries. Stored fields that the schema hides are kept.
  */
-import { attempt, type Change, contentOf, EXPECT, hasParts, placesIn } from "@titan/kv-common";
+import {
+  attempt,
+  type Change,
+  contentOf,
+  EXPECT,
+  hasParts,
+  placesIn,
+  type StandardSchema,
+  schemasAt,
+} from "@titan/kv-common";
 import { fieldsReadBy } from "../../format/conditions.js";
 import { kindOf } from "../../format/key-values.js";
 import { keyOf } from "../../format/layout.js";
@@ -81,12 +90,12 @@ export function updateMethods(
 
     async patch(key, fields, options) {
       checkCall(options, "patch()");
-      return run(key, toPatch(layout.lookupId(toStored(key)), fields), options);
+      return run(key, toPatch(context, layout.lookupId(toStored(key)), fields), options);
     },
   };
 }
 
-function toPatch(id: string, given: unknown): Edit {
+function toPatch({ codec }: Context, id: string, given: unknown): Edit {
   if (!hasParts(given) || Array.isArray(given)) {
     throw new TypeError(
       `patch() requires a plain object of fields, not ${describeArgument(given)}`,
@@ -94,7 +103,7 @@ function toPatch(id: string, given: unknown): Edit {
   }
   const fields = deepCopy({ ...given }) as Fields;
   const patched = Object.keys(fields);
-  for (const name of patched) checkPatchedField(name, fields[name]);
+  for (const name of patched) checkPatchedField(codec.schema, name, fields[name]);
   const change = (old: unknown): Fields | undefined => {
     if (old === undefined) return undefined;
     const next = { ...(old as Fields), ...fields };
@@ -104,9 +113,9 @@ function toPatch(id: string, given: unknown): Edit {
   return { id, change, patched };
 }
 
-function checkPatchedField(name: string, value: unknown): void {
+function checkPatchedField(schema: StandardSchema | undefined, name: string, value: unknown): void {
   if (RESERVED_FIELDS.includes(name)) throw new TypeError(`patch() cannot set the field "${name}"`);
-  if (name.includes(".")) {
+  if (name.includes(".") && !declaresName(schema, name)) {
     throw new TypeError(
       `patch() sets only top-level fields, and ${show(name)} has a dot; use update(), or patch ${show(name.split(".")[0])} as a whole`,
     );
@@ -116,6 +125,12 @@ function checkPatchedField(name: string, value: unknown): void {
       `patch() got undefined for ${show(name)}; leave the field out to keep it, or pass REMOVE to remove it`,
     );
   }
+}
+
+/** Whether the schema has a field of this very name. One that takes any name has the same schema for all. */
+function declaresName(schema: StandardSchema | undefined, name: string): boolean {
+  const others = schemasAt(schema, [`${name}.`]);
+  return schemasAt(schema, [name]).some((field) => !others.includes(field));
 }
 
 function storedIndexFields({ definitions }: Context, definition: string | undefined): string[] {
@@ -179,13 +194,10 @@ async function updateRecord(
     }
     const indexed = context.declared.flatMap(fieldsReadBy);
     const maintained = patched && storedIndexFields(context, definition);
-    const returned = next === old ? shown : undefined;
     // A patch leaves the other fields as they are stored, but its result shows their defaults.
     const base = (patched && withGeneratedDefaults(context, text, id)?.text) ?? text;
     const update =
-      base === undefined
-        ? undefined
-        : { text: base, shown, returned, indexed, places, patched, maintained };
+      base === undefined ? undefined : { text: base, shown, indexed, places, patched, maintained };
     let encoded = next === REMOVE ? undefined : codec.encode(next, update);
     if (encoded !== undefined && encoded.id !== id) {
       const message = `${patched ? "patch" : "update"}() cannot change the primary key of ${layout.describe(id)} to ${show(keyOf(encoded.id))}; delete and insert the record in one transaction`;
