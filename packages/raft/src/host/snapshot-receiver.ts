@@ -25,6 +25,8 @@ interface Transfer {
   readonly name: string;
   readonly file: PartialFile;
   isInFlight: boolean;
+  /** A request to resume that came before this host noticed the end of the stream. */
+  earlyRequest?: ResumeMessage | undefined;
 }
 
 export class SnapshotReceiver {
@@ -79,12 +81,17 @@ export class SnapshotReceiver {
     }
   }
 
-  /** Tells a sender how many bytes of an interrupted transfer are here. */
-  onResumeRequest(id: number, { from, to, name }: ResumeMessage): void {
+  /** Tells a sender how many bytes of an interrupted transfer are here, once its stream has ended. */
+  onResumeRequest(id: number, request: ResumeMessage): void {
+    const { from, to, name } = request;
     const group = this.#host.groups.get(id);
     if (group === undefined) return;
     const transfer = this.#transfers.get(keyOf(id, from));
-    const isHere = transfer !== undefined && transfer.name === name && !transfer.isInFlight;
+    const isHere = transfer !== undefined && transfer.name === name;
+    if (isHere && transfer.isInFlight) {
+      transfer.earlyRequest = request;
+      return;
+    }
     const offset = isHere ? transfer.file.bytes : 0;
     group.send({ type: "resume-response", from: to, to: from, name, offset });
   }
@@ -120,11 +127,20 @@ export class SnapshotReceiver {
     } catch (error) {
       // The received part stays, so that the sender can resume.
       transfer.isInFlight = false;
+      this.#answerEarlyRequest(transfer);
       throw error;
     }
     const file = await this.#orDiscard(key, transfer, transfer.file.finish());
     this.#transfers.delete(key);
     await this.#install(group, header, file);
+  }
+
+  #answerEarlyRequest(transfer: Transfer): void {
+    const request = transfer.earlyRequest;
+    if (request === undefined) return;
+    transfer.earlyRequest = undefined;
+    this.onResumeRequest(transfer.group, request);
+    this.#host.wake();
   }
 
   /** Begins a new file, or finds the one that the stream resumes. */

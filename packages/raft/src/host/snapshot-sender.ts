@@ -15,6 +15,7 @@ import type { LogIndex, NodeId } from "../core/ids.js";
 import type { SnapshotRequest } from "../core/message.js";
 import type { SnapshotMeta } from "../core/storage.js";
 import type { Clock } from "../wal/ports.js";
+import { RaftHostError } from "./errors.js";
 import { storeSnapshot } from "./group/group-state.js";
 import type { HostedGroup } from "./group/hosted-group.js";
 import type { HostEngine } from "./host-engine.js";
@@ -194,20 +195,26 @@ export class SnapshotSender {
     }
   }
 
-  /** Asks how many bytes of the file the member has; 0 if it does not answer in time. */
+  /**
+   * Asks how many bytes of the file the member has. Silence does not mean that it has none.
+   * @throws RaftHostError `RAFT_HOST_TIMEOUT`, after which the next transfer asks again
+   */
   #ask(group: HostedGroup, to: NodeId, name: string): Promise<number> {
     const { ports, options, nodeId } = this.#host;
     const key = keyOf(group.id, to);
-    return new Promise((resolve) => {
-      const settle = (offset: number): void => {
-        cancel();
+    return new Promise((resolve, reject) => {
+      const giveUp = (): void => {
         this.#asking.delete(key);
-        resolve(offset);
+        const message = `node ${to} has not said where to resume the snapshot of group ${group.id}`;
+        reject(new RaftHostError({ code: "RAFT_HOST_TIMEOUT", message }));
       };
       const maxWaitMs = options.electionTicks * options.tickMs;
-      const cancel = onTimeoutOrAbort(ports.clock, maxWaitMs, undefined, () => settle(0), true);
+      const cancel = onTimeoutOrAbort(ports.clock, maxWaitMs, undefined, giveUp, true);
       this.#asking.set(key, (answer) => {
-        if (answer.name === name) settle(answer.offset);
+        if (answer.name !== name) return;
+        cancel();
+        this.#asking.delete(key);
+        resolve(answer.offset);
       });
       group.send({ type: "resume-request", from: nodeId, to, name, offset: 0 });
       this.#host.wake();

@@ -21,6 +21,8 @@ export class FaultyNetwork {
   loses: (from: number, to: number) => boolean = () => false;
   /** Streams break after so many chunks. */
   chunksPerStream = Number.POSITIVE_INFINITY;
+  /** The receiver notices a broken stream only when this resolves. */
+  whenNoticed: () => Promise<void> = () => Promise.resolve();
   /** Bytes written to all streams so far. */
   streamBytes = 0;
   /** The limit of transports made from now on. */
@@ -51,7 +53,7 @@ export class FaultyNetwork {
         return inner.start({
           onFrame: (from, frame) => this.#isCut(from, id) || handler.onFrame(from, frame),
           onPeerState: (peer, state) => state === "down" || handler.onPeerState(peer, state),
-          onStream: (from, header, chunks) => handler.onStream(from, header, chunks),
+          onStream: (from, header, chunks) => handler.onStream(from, header, this.#noticed(chunks)),
         });
       },
       send: (to, frame) => {
@@ -102,6 +104,15 @@ export class FaultyNetwork {
 
   #isCut(from: number, to: number): boolean {
     return this.#cuts.has(`${from}>${to}`) || this.loses(from, to);
+  }
+
+  async *#noticed(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    try {
+      yield* chunks;
+    } catch (error) {
+      await this.whenNoticed();
+      throw error;
+    }
   }
 
   #breakable(stream: OutgoingStream, from: number, to: number): OutgoingStream {
