@@ -31,9 +31,9 @@ async function digest(records: number, readMs: number) {
   });
   const startMs = clock.monotonicMs();
   checksums.begin(1, { isOpen: true, entriesSync, release() {} } as unknown as StoreView);
-  const sha256 = (await checksums.of(1))?.sha256;
+  const { sha256, busyMs } = (await checksums.of(1))!;
   const longestMs = Math.max(sliceMs, ...slicesMs);
-  return { sha256, longestMs, totalMs: clock.monotonicMs() - startMs };
+  return { sha256, busyMs, longestMs, totalMs: clock.monotonicMs() - startMs };
 }
 
 test("a digest of small records blocks the event loop only briefly", async () => {
@@ -47,4 +47,9 @@ test("a throttled checksum that needs five minutes of reading finishes within an
   const { longestMs, totalMs } = await digest(300_000, 1);
   expect(totalMs).toBeLessThan(600_000);
   expect(longestMs).toBeLessThanOrEqual(25);
+});
+
+test("a digest reports the time of its reading, without its pauses or a standstill", async () => {
+  expect((await digest(640, 1 / 64)).busyMs).toBe(10);
+  expect((await digest(1, 60_000)).busyMs).toBe(100);
 });

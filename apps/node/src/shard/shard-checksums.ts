@@ -13,6 +13,8 @@ export interface ShardChecksum {
   readonly sha256: string;
   /** The index of the checksum command. The digest covers the state up to this index. */
   readonly index: number;
+  /** How long the slices took together. */
+  readonly busyMs: number;
 }
 
 type DigestClock = Pick<Clock, "schedule" | "monotonicMs">;
@@ -63,7 +65,7 @@ export class ShardChecksums {
   async #digest(index: number, view: StoreView): Promise<ShardChecksum | undefined> {
     try {
       if (!view.isOpen) return undefined;
-      return { index, sha256: await digestOf(view, this.#clock) };
+      return { index, ...(await digestOf(view, this.#clock)) };
     } catch (error) {
       // The view was released while it was read. Any other error is the disk's.
       if (!view.isOpen) return undefined;
@@ -84,15 +86,28 @@ const SLICE_BYTES = 256 * 1024;
  * loop. The limit grows while the digest runs, so that a very large shard meets the audit's deadline.
  */
 const SLICE_TIME = { firstMs: 1, growth: 1 / 20_000, mostMs: 25 };
+/** A slice counts as at most this long, since the process or its disk may have stood still. */
+const MAX_COUNTED_MS = 100;
 
 /** Computes SHA-256 over all records in key order, including internal ones (docs/formats/shard.md). */
-async function digestOf(view: StoreView, clock: DigestClock): Promise<string> {
+async function digestOf(
+  view: StoreView,
+  clock: DigestClock,
+): Promise<Omit<ShardChecksum, "index">> {
   const hash = createHash("sha256");
   let slice: Uint8Array[] = [];
   let sliceBytes = 0;
   const startMs = clock.monotonicMs();
   const { firstMs, growth, mostMs } = SLICE_TIME;
+  let sliceStartMs = startMs;
   let sliceEndMs = startMs + firstMs;
+  let busyMs = 0;
+  const endSlice = (): void => {
+    hash.update(Buffer.concat(slice, sliceBytes));
+    slice = [];
+    sliceBytes = 0;
+    busyMs += Math.min(MAX_COUNTED_MS, clock.monotonicMs() - sliceStartMs);
+  };
   for (const { key, value } of view.entriesSync({})) {
     const header = Buffer.allocUnsafe(HEADER_BYTES);
     header.writeUInt32LE(key.length, 0);
@@ -100,13 +115,11 @@ async function digestOf(view: StoreView, clock: DigestClock): Promise<string> {
     slice.push(header, key, value);
     sliceBytes += HEADER_BYTES + key.length + value.length;
     if (sliceBytes < SLICE_BYTES && clock.monotonicMs() < sliceEndMs) continue;
-    hash.update(Buffer.concat(slice, sliceBytes));
-    slice = [];
-    sliceBytes = 0;
+    endSlice();
     await sleep(clock, PAUSE_MS);
-    const nowMs = clock.monotonicMs();
-    sliceEndMs = nowMs + Math.min(mostMs, firstMs + growth * (nowMs - startMs));
+    sliceStartMs = clock.monotonicMs();
+    sliceEndMs = sliceStartMs + Math.min(mostMs, firstMs + growth * (sliceStartMs - startMs));
   }
-  hash.update(Buffer.concat(slice, sliceBytes));
-  return hash.digest("hex");
+  endSlice();
+  return { sha256: hash.digest("hex"), busyMs };
 }

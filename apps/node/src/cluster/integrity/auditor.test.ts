@@ -93,3 +93,37 @@ test("nodes that start together audit at different times", () => {
   });
   expect(firstAuditsMs).toEqual([60_000, 97_080, 74_160, 111_240, 88_320]);
 });
+
+/** The pause after a regular audit of three replicas, which each work for `busyMs`. */
+async function pauseAfterAudit(busyMs: number, ofPeers = "same"): Promise<number | undefined> {
+  const clock = new ManualClock();
+  const replica = {
+    shard: 0,
+    isLeader: true,
+    propose: async () => encodeResult({ type: "checksum", revision: toRevision(7) }),
+    status: () => ({ voters: [1, 2, 3], learners: [] }),
+    checksum: async () => ({ sha256: "same", busyMs }),
+  };
+  const deps = {
+    self: LEADER,
+    clock,
+    map: { current: { nodes: [], shards: [] } },
+    replicas: { replica: () => replica, replicas: () => [replica] },
+    calls: { call: async () => ({ sha256: ofPeers, busyMs }) },
+    logger: { error: () => undefined },
+    markDivergent: async () => undefined,
+  } as unknown as ConstructorParameters<typeof Auditor>[0];
+  new Auditor(deps, { everyMs: 60_000 }).start();
+  clock.advance(60_000);
+  await new Promise((resolve) => setImmediate(resolve));
+  return clock.nextInMs;
+}
+
+test("the pause after an audit grows with its cost, and is never below the interval", async () => {
+  expect(await pauseAfterAudit(10)).toBe(60_000);
+  expect(await pauseAfterAudit(6_000)).toBe(1_800_000);
+});
+
+test("an audit that has found a difference is followed up after the interval", async () => {
+  expect(await pauseAfterAudit(6_000, "other")).toBe(60_000);
+});

@@ -8,6 +8,8 @@
  *
  * A replica that cannot read all of its state is replaced too, but only once the leader has read
  * all of its own. The last good copy of a value is therefore never discarded.
+ *
+ * The pause after an audit that finds nothing grows with its cost.
  */
 
 import { z } from "zod";
@@ -37,6 +39,12 @@ const CHANGE: RequestScope = { timeoutMs: 5_000 };
  * any number of nodes.
  */
 const GOLDEN_RATIO = 1.618;
+/**
+ * The pause after an audit is at least this many times the work of all its replicas. Each node leads
+ * audits and serves those of others, so together they take about 1% of its time.
+ */
+const PAUSE_PER_WORK = 100;
+const MAX_PAUSE_MS = 7 * 24 * 3_600_000;
 
 const NOT_A_QUESTION = "malformed shard state request";
 const askSchema = z.object({
@@ -49,6 +57,8 @@ const answerSchema = z.object({
   sha256: z.string().optional(),
   /** The replica cannot read all of its state. */
   isDamaged: z.boolean().optional(),
+  /** The time that the replica spent on its digest. */
+  busyMs: z.number().min(0).optional(),
 });
 type Answer = z.output<typeof answerSchema>;
 const QUESTION = json(askSchema, NOT_A_QUESTION);
@@ -72,9 +82,11 @@ export class Auditor {
   readonly #requested = new Set<number>();
   /** The last shard that was audited in the regular order. */
   #last = -1;
+  /** The work of all replicas in the last audit, if that found them whole and identical. */
+  #workMs = 0;
   readonly #loop: BackgroundLoop<void>;
 
-  /** @param options `everyMs` is the time from one shard to the next; 0 means never */
+  /** @param options `everyMs` is the least time from one shard to the next; 0 means never */
   constructor(deps: AuditorDeps, options: { readonly everyMs: number }) {
     this.#deps = deps;
     this.#everyMs = options.everyMs;
@@ -94,7 +106,11 @@ export class Auditor {
 
   get #pauseMs(): number | undefined {
     if (this.#requested.size > 0) return 0;
-    return this.#everyMs === 0 ? undefined : this.#everyMs;
+    if (this.#everyMs === 0) return undefined;
+    return Math.max(
+      this.#everyMs,
+      Math.min(MAX_PAUSE_MS, Math.ceil(PAUSE_PER_WORK * this.#workMs)),
+    );
   }
 
   /** Schedules an immediate audit of a shard with a damaged replica, if this node leads it. */
@@ -140,7 +156,8 @@ export class Auditor {
     });
     const digests = new Map<number, string>();
     const damaged: number[] = [];
-    for (const [node, { sha256, isDamaged }] of await Promise.all(asked)) {
+    const answers = await Promise.all(asked);
+    for (const [node, { sha256, isDamaged }] of answers) {
       if (sha256 !== undefined) digests.set(node, sha256);
       else if (isDamaged === true) damaged.push(node);
     }
@@ -148,6 +165,7 @@ export class Auditor {
     if (verdict.type === "same") {
       this.#divergent.delete(shard);
       if (damaged.length > 0) await this.#onDamage(replica, damaged, [...digests.keys()]);
+      else this.#workMs = answers.reduce((sum, [, { busyMs = 0 }]) => sum + busyMs, 0);
     } else if (verdict.type === "divergent")
       await this.#onDivergence(shard, result.revision, verdict.nodes, digests);
     else {
@@ -162,6 +180,7 @@ export class Auditor {
   }
 
   async #auditNext(): Promise<void> {
+    this.#workMs = 0;
     const led = this.#deps.replicas
       .replicas()
       .filter(({ isLeader }) => isLeader)
@@ -271,7 +290,8 @@ async function digestHere(
   scope: RequestScope,
 ): Promise<Answer> {
   try {
-    return { sha256: (await replica.checksum(index, scope))?.sha256 };
+    const checksum = await replica.checksum(index, scope);
+    return { sha256: checksum?.sha256, busyMs: checksum?.busyMs };
   } catch (error) {
     if (replica.damage === undefined) throw error;
     // A replica whose group has stopped may have forgotten its votes, so an operator must decide.
