@@ -60,3 +60,19 @@ test.each(["running", "close", "sync"] as const)(
     expect(fixture.machine.changes(5_000, page)).toMatchObject({ type: "compacted" });
   },
 );
+
+test("a watch resumes from before the jumps after clean restarts, but not from within one", async () => {
+  let fixture = await raised();
+  const page = { changes: 10, bytes: 1000 };
+  await fixture.machine.close();
+  fixture = await fixture.reopen();
+  await fixture.run({ type: "raise-revision", floor: FLOOR + 1_000 });
+  await fixture.machine.close();
+  fixture = await fixture.reopen();
+  await fixture.put("last", "3");
+  expect(fixture.machine.changes(0, page)).toMatchObject({
+    changes: [{ revision: 1 }, { revision: FLOOR + 1 }, { revision: FLOOR + 1_001 }],
+  });
+  expect(fixture.machine.changes(5_000, page)).toEqual({ type: "compacted", oldest: FLOOR });
+  expect(fixture.machine.changes(FLOOR + 500, page)).toMatchObject({ type: "compacted" });
+});

@@ -3,7 +3,8 @@
  *
  *     kind (1 byte), bytes of key and of record (u32 each), revision (f64), store key, record
  *
- * Only a put has a stored record. Of a "put-apart", just its size is here.
+ * Only a put has a stored record. Of a "put-apart", just its size is here. A saved history may also have
+ * *gaps*, which have no key, and the revision before the gap (f64) as their record.
  */
 
 import { MalformedBytes } from "@titan/platform";
@@ -17,7 +18,15 @@ type HistoryKind = (typeof HISTORY_KINDS)[number];
 
 export const RECORD_HEADER_BYTES = 17;
 const PUT_APART = HISTORY_KINDS.indexOf("put-apart");
+const GAP = 4;
+const GAP_BYTES = 8;
 const NOTHING = new Uint8Array(0);
+
+/** A jump of the revisions, which skips those between `after` and `before`. */
+export interface Gap {
+  readonly after: number;
+  readonly before: number;
+}
 
 export interface RecordHead {
   readonly kind: HistoryKind;
@@ -37,6 +46,21 @@ export function writeHead(bytes: Buffer, at: number, head: RecordHead): number {
   bytes.writeDoubleLE(head.revision, at + 9);
   bytes.set(head.storeKey, at + RECORD_HEADER_BYTES);
   return at + RECORD_HEADER_BYTES + head.storeKey.length;
+}
+
+export function encodeGap({ after, before }: Gap): Buffer {
+  const bytes = Buffer.alloc(RECORD_HEADER_BYTES + GAP_BYTES);
+  bytes[0] = GAP;
+  bytes.writeUInt32LE(GAP_BYTES, 5);
+  bytes.writeDoubleLE(before, 9);
+  bytes.writeDoubleLE(after, RECORD_HEADER_BYTES);
+  return bytes;
+}
+
+/** @returns undefined if the record is a change */
+export function gapAt(bytes: Buffer, at: number): Gap | undefined {
+  if (bytes[at] !== GAP) return undefined;
+  return { after: bytes.readDoubleLE(at + RECORD_HEADER_BYTES), before: revisionAt(bytes, at) };
 }
 
 export function isApart(bytes: Buffer, at: number): boolean {
@@ -78,7 +102,7 @@ export function toChange(head: RecordHead, stored: Uint8Array | undefined): Shar
   };
 }
 
-/** @throws MalformedBytes unless the bytes from `at` on are whole changes in order */
+/** @throws MalformedBytes unless the bytes from `at` on are whole records in order */
 export function checkRecords(bytes: Buffer, at: number, floor: number): void {
   let revision = floor;
   let next = at;
@@ -89,11 +113,13 @@ export function checkRecords(bytes: Buffer, at: number, floor: number): void {
     const storedBytes = bytes.readUInt32LE(next + 5);
     const own = revisionAt(bytes, next);
     const isPut = kind === "put" || kind === "put-apart";
-    const isWhole =
-      keyBytes >= 2 && (isPut ? storedBytes >= STORED_RECORD_HEADER_BYTES : storedBytes === 0);
+    const isChange =
+      kind !== undefined &&
+      keyBytes >= 2 &&
+      (isPut ? storedBytes >= STORED_RECORD_HEADER_BYTES : storedBytes === 0);
+    const isGap = bytes[next] === GAP && keyBytes === 0 && storedBytes === GAP_BYTES;
     const isInOrder = Number.isSafeInteger(own) && own >= revision && own > floor;
-    if (kind === undefined || !isWhole || !isInOrder)
-      throw new MalformedBytes("invalid change record");
+    if (!(isChange || isGap) || !isInOrder) throw new MalformedBytes("invalid change record");
     revision = own;
     next = recordEnd(bytes, next);
   }
