@@ -9,14 +9,13 @@ import {
 import { checkOptions, isRecord, type OptionNames } from "@titan/platform";
 import { createCollection } from "./collection.js";
 import { checkCondition, fieldsReadBy, toStoredCondition } from "./format/conditions.js";
-import { pathsAlong, stepsOf } from "./format/defaults.js";
 import { type DeclaredIndex, DefinitionParser } from "./format/definition.js";
 import { isArrayPath, isFieldPath } from "./format/field-paths.js";
 import { kindOf } from "./format/key-values.js";
 import { Layout } from "./format/layout.js";
 import { parseMigrations } from "./format/migration-list.js";
+import { stepsOf } from "./format/path-steps.js";
 import { deployOnOpen } from "./maintenance/deploy.js";
-import { computablePaths } from "./maintenance/indexed-defaults.js";
 import type {
   CheckedIndexes,
   Collection,
@@ -28,10 +27,11 @@ import type {
 } from "./model/api.js";
 import { CollectionError, messageOf, show } from "./model/errors.js";
 import { refuseTtl } from "./model/ttl-option.js";
+import { ComputedFields } from "./records/codec/computed-fields.js";
 import { MigratingCodec } from "./records/codec/migrating-codec.js";
+import { checkingSchema } from "./records/codec/record-codec.js";
 import type { Context } from "./records/context/context.js";
 import { DefaultTtlCheck } from "./records/context/default-ttl-check.js";
-import { seenDefaults } from "./records/context/generated-defaults.js";
 import { KeyLimit } from "./records/context/key-limit.js";
 
 export type NoIndexes = { readonly [Name in never]: never };
@@ -132,28 +132,18 @@ export async function openCollection(
   const asText = { values: "string", keys: "string", [SKIP_DEFAULT_TTL]: true } as const;
   const store = (db as KeyValueStore<unknown>).view(asText);
   const layout = new Layout(name, key);
-  const paths = pathsAlong(indexes.flatMap(fieldsReadBy));
+  const computed = new ComputedFields(checkingSchema(schema), indexes);
   const definitions = new DefinitionParser(layout, migrations);
-  const codec = new MigratingCodec(layout, schema, {
-    migrations,
-    definitions,
-    indexedPaths: paths,
-  });
+  const codec = new MigratingCodec(layout, schema, { migrations, definitions, computed });
   const context: Context = {
     db,
     store,
     layout,
     declared: indexes.map((index) => withStoredCondition(index, codec)),
-    indexed: {
-      paths,
-      computable: computablePaths(schema, paths),
-      filled: [],
-      unfilled: [],
-      unstored: [],
-    },
+    computed,
+    upgrades: { awaited: [], deniedAtMs: Number.NEGATIVE_INFINITY },
     definitions,
     codec,
-    seenDefaults: seenDefaults.of(db, name, schema),
     check: { id: "", unchanged: [] },
     wallClockMs: () => Date.now(),
     defaultTtl: new DefaultTtlCheck(store, name, `the collection ${name}`),

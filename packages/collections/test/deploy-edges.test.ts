@@ -91,7 +91,7 @@ test.each([undefined, "none"])(
     await (await openCollection(db, "c", BY_MAIL)).put({ id: 1, mail });
     const users = await openCollection(db, "c", { ...BY_MAIL, schema: WithDefault, build: false });
     const count = db.transaction((tx) => users.in(tx).by.mail.count(), { readOnly: true });
-    expect(await count.catch(({ code }) => code)).toBe(mail ? 1 : "COLLECTION_INDEX_NOT_READY");
+    expect(await count).toBe(1);
     expect(await users.by.mail.deleteMany({ prefix: ["none"] })).toBe(1);
   },
 );

@@ -142,9 +142,7 @@ describe("before a new default is stored", () => {
     const { db, deploy } = await existing([{ id: 1 }, { id: 2, plan: "pro" }], index);
     const accounts = await deploy({ schema, build: false });
     return (query: object) =>
-      db
-        .transaction((tx) => accounts.in(tx).by.index.count(query), { readOnly: true })
-        .catch((error) => error.code);
+      db.transaction((tx) => accounts.in(tx).by.index.count(query), { readOnly: true });
   };
 
   test.each([
@@ -152,44 +150,37 @@ describe("before a new default is stored", () => {
     ["zod with a refinement", Account.refine(() => true)],
     ["Valibot", v.object({ id: v.number(), plan: v.exactOptional(v.string(), "free") })],
     ["ArkType", ArkAccount],
-  ])(
-    "a read-only query succeeds only if its range excludes the default (%s)",
-    async (_, schema) => {
-      const count = await start(schema);
-      for (const query of [{ prefix: ["pro"] }, { gt: "free" }, { startsWith: "p" }])
-        expect(await count(query)).toBe(1);
-      for (const query of [{}, { prefix: ["free"] }, { lte: "free" }, { startsWith: "f" }])
-        expect(await count(query)).toBe(NOT_READY.code);
-    },
-  );
-
-  test("whether a query could match the default depends on all fields and options of the index", async () => {
-    const index = { fields: ["id", "plan"], includeMissing: true, ignoreCase: true };
-    const count = await start(Account, index);
-    expect(await count({ prefix: [2, "PRO"] })).toBe(1);
-    for (const prefix of [[1], [1, null], [1, "FREE"]])
-      expect(await count({ prefix })).toBe(NOT_READY.code);
+  ])("a read-only transaction waits for it (%s)", async (_, schema) => {
+    const count = await start(schema);
+    for (const query of [{ prefix: ["free"] }, { prefix: ["pro"] }, { lte: "free" }])
+      expect(await count(query)).toBe(1);
+    expect(await count({})).toBe(2);
   });
 
-  let calls = 0;
+  test("an index of several fields moves the record from its missing value", async () => {
+    const index = { fields: ["id", "plan"], includeMissing: true, ignoreCase: true };
+    const count = await start(Account, index);
+    expect(await count({ prefix: [1, null] })).toBe(0);
+    expect(await count({ prefix: [1, "FREE"] })).toBe(1);
+  });
+
   const promote = (account: object) => ({ ...account, plan: "pro" });
   test.each([
-    ["varies", Account.extend({ plan: z.string().default(() => `plan ${calls++}`) })],
     ["is transformed by zod", Account.transform(promote)],
     ["is overwritten by zod", Account.overwrite(promote as never)],
     ["is transformed by ArkType", ArkAccount.pipe(promote)],
-  ])("a reader's query is refused if the default %s", async (_, schema) => {
-    expect(await (await start(schema))({ prefix: ["pro"] })).toBe(NOT_READY.code);
+  ])("a query finds the stored value if the default %s", async (_, schema) => {
+    expect(await (await start(schema))({ prefix: ["pro"] })).toBe(2);
   });
 
-  test("a writer's query for another value does not wait for the default to be backfilled", async () => {
+  test("the first query stores it in all records, whatever its range", async () => {
     const { deploy, older } = await existing(
       range(1500).map((id) => ({ id })),
       { fields: ["plan"] },
     );
     const { by } = await deploy({ schema: Account, build: false });
     expect(await by.index.count({ prefix: ["pro"] })).toBe(0);
-    expect(await older.get(1499)).toEqual({ id: 1499 });
+    expect(await older.get(1499)).toEqual({ id: 1499, plan: "free" });
     expect(await by.index.count({ prefix: ["free"] })).toBe(1500);
   });
 });

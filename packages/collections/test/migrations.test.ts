@@ -72,9 +72,8 @@ test.each(["store", "test server"])(
     await old.insert({ id: 5, title: "Five" });
     expect(await notes.by.slug.deleteMany({ startsWith: "f" })).toBe(2);
     await old.insert({ id: 6, title: "Six" });
-    await expect(
-      db.transaction((tx) => notes.in(tx).by.slug.count(), { readOnly: true }),
-    ).rejects.toMatchObject(code("INDEX_NOT_READY", "build()"));
+    expect(await db.transaction((tx) => notes.in(tx).by.slug.count(), { readOnly: true })).toBe(4);
+    await old.put({ id: 6, title: "Six" });
     expect(await db.transaction((tx) => notes.in(tx).by.slug.count())).toBe(4);
     await old.insert({ id: 7, title: "Seven" });
     await old.delete(7);

@@ -50,13 +50,13 @@ test.each<[string, (next: () => number) => unknown]>([
   },
 );
 
-test("a schema with undeclared defaults is tried on stored records only once per process", async () => {
+test("a new transform is checked against the stored records only once", async () => {
   const { db, calls } = await withNotedCalls();
   const options = { ...BY_STATE, schema: Optional.transform((one) => one) };
-  await (await openCollection(db, "c", options)).put({ id: 1 });
+  await (await openCollection(db, "c", BY_STATE)).put({ id: 1 });
   await openCollection(db, "c", options);
   calls.length = 0;
-  await openCollection(db, "c", options);
+  await openCollection(db, "c", { ...options, schema: Optional.transform((one) => one) });
   expect(calls).toEqual(["getEntry"]);
 });
 

@@ -37,10 +37,10 @@ test.each([
   [{ home: REMOVE }, { home: undefined }],
   [{ unit: REMOVE }, { unit: "EUR" }],
   [{ role: "guest" as never }, { role: "user" }],
-])("a patch of %o changes only %o", async (fields, changes) => {
+])("a patch of %o changes only %o, and stores the default", async (fields, changes) => {
   const { bare, users } = await open();
   expect(await users.patch(1, fields)).toEqual(await users.get(1));
-  expect(await bare.get(1)).toEqual({ ...ADA, ...changes });
+  expect(await bare.get(1)).toEqual({ ...ADA, unit: "EUR", ...changes });
 });
 
 test.each([

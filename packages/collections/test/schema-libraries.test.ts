@@ -1,12 +1,9 @@
 /** What `values/libraries` of kv-common reads from each library. An upgrade that moves a property fails here. */
 import {
-  declaresDefault,
+  computationsAt,
   declaresField,
-  defaultReaders,
   featuresOf,
   fieldSchema,
-  hasKnownStructure,
-  isUntransformed,
   mapFields,
   outputOf,
   type StandardSchema,
@@ -63,8 +60,10 @@ describe.each(Object.entries<StandardSchema>(USERS))("%s", (library, schema) => 
     ]);
   });
 
-  test("a constant default is read without the other fields", () => {
-    expect(defaultReaders(schema, ["plan"]).map((read) => read())).toEqual(["free"]);
+  test("a default is found, and a plain field has no computation", () => {
+    expect(computationsAt(schema, ["plan"])).toEqual(["default"]);
+    for (const path of ["address", "address city", "items", "items [] sku", "other"])
+      expect(computationsAt(schema, path.split(" "))).toEqual([]);
   });
 
   test("a field is validated on its own only in a plain zod or Valibot object schema", () => {
@@ -73,26 +72,33 @@ describe.each(Object.entries<StandardSchema>(USERS))("%s", (library, schema) => 
   });
 });
 
-test.each(["zod 4", "zod/mini", "Valibot"] as const)(
-  "the defaults of a %s schema can be determined from its structure",
-  (library) => {
-    const schema: StandardSchema = USERS[library];
-    expect(hasKnownStructure(schema)).toBe(true);
-    expect(declaresDefault(schema, ["plan"])).toBe(true);
-    expect(declaresDefault(schema, ["address", "city"])).toBe(false);
-    expect(isUntransformed(schema, ["items", "[]"])).toBe(true);
-  },
-);
+const same = <T>(value: T): T => value;
 
-test.each(["zod 3", "ArkType"] as const)(
-  "the defaults of a %s schema cannot be determined from its structure",
-  (library) => {
-    expect(hasKnownStructure(USERS[library] as StandardSchema)).toBe(false);
-  },
-);
+test.each<[string, StandardSchema, string[]]>([
+  ["zod 4", z.object({ a: z.string().trim().toLowerCase() }), ["trim", "toLowerCase"]],
+  ["zod's overwrite", z.object({ a: z.string().overwrite(same).optional() }), ["transform"]],
+  ["zod's coercion", z.object({ a: z.coerce.number().catch(0) }), ["default", "coerce"]],
+  ["zod/mini", mini.object({ a: mini.string().check(mini.trim()) }), ["trim"]],
+  ["zod 3", z3.object({ a: z3.string().trim().brand().transform(same) }), ["transform", "trim"]],
+  [
+    "Valibot",
+    v.object({ a: v.pipe(v.pipe(v.string(), v.trim()), v.nonEmpty(), v.transform(same)) }),
+    ["transform", "trim"],
+  ],
+  ["ArkType", type({ a: type.string.pipe(same, same) }), ["transform", "transform"]],
+  [
+    "like branches of a union",
+    z.union([z.object({ a: z.string().trim() }), z.object({ a: z.string().trim() })]),
+    ["trim"],
+  ],
+])("each conversion of a field is found: %s", (_, schema, kinds) => {
+  expect(computationsAt(schema, ["a"])).toEqual(kinds);
+});
 
 test.each<[string, StandardSchema]>([
   ["zod 4", USERS["zod 4"].transform((user) => user)],
+  ["zod 3", USERS["zod 3"].transform((user) => user)],
+  ["ArkType", USERS.ArkType.pipe((user) => user)],
   [
     "zod/mini",
     mini.pipe(
@@ -108,15 +114,14 @@ test.each<[string, StandardSchema]>([
     ),
   ],
 ])("in %s, a transform of the record may fill in or change any field", (_, schema) => {
-  expect(declaresDefault(schema, ["address", "city"])).toBeUndefined();
-  expect(isUntransformed(schema, ["items", "[]"])).toBe(false);
-  expect(defaultReaders(schema, ["plan"])).toEqual([]);
+  expect(computationsAt(schema, ["address", "city"])).toContain("outer transform");
+  expect(computationsAt(schema, ["plan"])).toContain("default");
 });
 
 test("a default is found in the values of Valibot's record", () => {
   const schema = v.record(v.string(), v.object({ unit: v.optional(v.string(), "EUR") }));
-  expect(declaresDefault(schema, ["net", "unit"])).toBe(true);
-  expect(declaresDefault(schema, ["net"])).toBeUndefined();
+  expect(computationsAt(schema, ["net", "unit"])).toEqual(["default"]);
+  expect(computationsAt(schema, ["net"])).toEqual([]);
 });
 
 test("a default function is found without being called", () => {
@@ -125,8 +130,12 @@ test("a default function is found without being called", () => {
     z.object({ id: z.number().default(nextId) }),
     mini.object({ id: mini._default(mini.number(), nextId) }),
     v.object({ id: v.optional(v.number(), nextId) }),
+    z3.object({ id: z3.number().default(nextId) }),
+    type({ id: ["number", "=", nextId] }),
   ];
-  for (const schema of schemas) expect(declaresDefault(schema, ["id"])).toBe(true);
+  // ArkType calls the function when the schema is made.
+  nextId.mockClear();
+  for (const schema of schemas) expect(computationsAt(schema, ["id"])).toEqual(["default"]);
   expect(nextId).not.toHaveBeenCalled();
 });
 
@@ -150,5 +159,5 @@ test("a schema of an unknown library is treated as opaque, whatever properties i
   const schema = { ...USERS.Valibot, "~standard": standard };
   expect(schemasAt(schema, ["plan"])).toEqual([]);
   expect(fieldSchema(schema, ["plan"])).toBeUndefined();
-  expect(hasKnownStructure(schema)).toBe(false);
+  expect(computationsAt(schema, ["plan"])).toBeUndefined();
 });

@@ -7,9 +7,9 @@ import { isRecord } from "@titan/platform";
 import type { IndexOptions, IndexStatus } from "../model/api.js";
 import { show } from "../model/errors.js";
 import type { Scalar } from "../model/field-types.js";
-import { stepsOf } from "./defaults.js";
 import { isFieldPath } from "./field-paths.js";
 import { kindOf } from "./key-values.js";
+import { stepsOf } from "./path-steps.js";
 
 type StoredCondition = NonNullable<IndexStatus["where"]>;
 type GivenCondition = NonNullable<IndexOptions["where"]>;

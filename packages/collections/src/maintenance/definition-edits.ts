@@ -1,6 +1,8 @@
 /** Changes the stored definition of a collection. */
+
 import type { CallOptions } from "@titan/kv-common";
 import { type Definition, formatOf, type StoredDefinition } from "../format/definition.js";
+import type { StoredIndex } from "../format/layout.js";
 import type { StoredMigration } from "../format/migration-states.js";
 import type { Context, TextTransaction } from "../records/context/context.js";
 import { inOwnLine } from "../records/context/scopes.js";
@@ -37,4 +39,13 @@ export async function editDefinition(
 export function withEntry(old: StoredDefinition, entry: StoredMigration): StoredDefinition {
   const others = old.migrations?.filter(({ version }) => version !== entry.version) ?? [];
   return { ...old, migrations: [...others, entry] };
+}
+
+/** Applies `edit` to each index. Returns `old` itself if each result is the index itself. */
+export function withIndexes(
+  old: StoredDefinition,
+  edit: (index: StoredIndex) => StoredIndex,
+): StoredDefinition {
+  const indexes = old.indexes.map(edit);
+  return indexes.every((index, at) => index === old.indexes[at]) ? old : { ...old, indexes };
 }

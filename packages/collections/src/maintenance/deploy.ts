@@ -4,12 +4,14 @@
  *
  * 1. New migrations are *checked*: tried on all records without changing any.
  * 2. They are added to the definition, together with their names and the new indexes.
- *    If an indexed field has its first transform, the stored records are checked against it.
+ *    If an indexed field has a new conversion, the stored records are checked against it.
  * 3. Their results and the defaults of indexed fields are stored.
  * 4. The new indexes are built.
  * 5. An index that has gained `includeMissing` gets the entries that it lacks.
  */
-import { classifyError } from "@titan/kv-common";
+
+import { type CallOptions, classifyError } from "@titan/kv-common";
+import { isDefault } from "../format/computations.js";
 import { type Definition, OLDEST_FORMAT, type StoredDefinition } from "../format/definition.js";
 import { describeMigration, withDeclarations } from "../format/migration-list.js";
 import {
@@ -22,23 +24,18 @@ import type { BuildOptions } from "../model/api.js";
 import { CollectionError, isCollectionError } from "../model/errors.js";
 import {
   type Context,
+  exceedsLimit,
   exceedsQuota,
   isReadOnly,
   type TextTransaction,
   warnOnce,
 } from "../records/context/context.js";
-import { lacksDefault } from "../records/writes/unstored-defaults.js";
+import { awaitsSweep } from "../records/context/markers.js";
 import { editDefinition, withEntry } from "./definition-edits.js";
-import { registerDerived } from "./derived-indexes.js";
 import { deleteDropped, ENDED_CHECKS } from "./dropped-keys.js";
 import { buildIndex, missingIndexes, withDeclaredIndexes } from "./index-changes.js";
-import {
-  type Defaults,
-  findDefaults,
-  noteUnstoredDefaults,
-  registerDefaults,
-  withDefaults,
-} from "./indexed-defaults.js";
+import { findLacking, registerConversions } from "./indexed-conversions.js";
+import { registerDefaults, withDefaults } from "./indexed-defaults.js";
 import { clearHasMarkers, settleMarkers } from "./marker-sweeps.js";
 import {
   abandonOldChecks,
@@ -51,7 +48,7 @@ import {
 } from "./migration-check.js";
 import { migrate } from "./migrations.js";
 import { addMissingEntries } from "./missing-entries.js";
-import { exceedsLimit, retrying } from "./sweep.js";
+import { retrying } from "./sweep.js";
 
 /**
  * The limit on restarts of a check. It restarts if another process that shared it has found a
@@ -67,25 +64,29 @@ export async function deployOnOpen(
   build: boolean,
   options: BuildOptions,
 ): Promise<void> {
-  const { declared, definitions, codec, indexed } = context;
+  const { declared, definitions, codec, computed, upgrades } = context;
   const { onProgress: _, ...call } = options;
-  const found = await findDefaults(context, build ? "new" : "none", call);
   if (codec.version > 0) context.check.id = checkIdOf(context);
-  let stored = await register(context, definitions.last, found, !build, options);
+  let stored = await register(context, definitions.last, !build, options);
   warnIfOlder(context, stored);
   try {
-    await registerDerived(context, stored, found, call).catch(postpone);
-    stored = await registerDefaults(context, stored, found, call);
+    await registerConversions(context, call).catch((error: unknown) => {
+      postpone(error);
+      return noteLacking(context, call);
+    });
+    stored = await registerDefaults(context, stored, call);
     stored = await abandonOldChecks(context, stored, call);
     if (!build) {
       // The markers of an ended check would slow every query until the next build.
       const dropped = stored.dropped.filter((id) => id === ENDED_CHECKS);
       await deleteDropped(context, { ...stored, dropped }, call).catch(() => undefined);
       if (isMigrating(stored, codec.version)) return;
-      indexed.unstored = indexed.filled;
+      const awaited = stored.indexes.filter(
+        (index) => computed.of(index).some(isDefault) && awaitsSweep(context, stored, index),
+      );
+      upgrades.awaited = [...upgrades.awaited, ...awaited.map(({ id }) => id)];
       // Other indexes can wait for their first query, but every write relies on a unique one.
-      const unique = stored.indexes.filter((index) => index.unique && index.state !== "building");
-      if (unique.some((index) => lacksDefault(context, stored, index)))
+      if (awaited.some((index) => index.unique && index.state !== "building"))
         await migrate(context, stored, options);
       return;
     }
@@ -101,9 +102,20 @@ export async function deployOnOpen(
   } catch (error) {
     // A program that may not write leaves the rest to the writers.
     if (!isReadOnly(error)) throw error;
-    await noteUnstoredDefaults(context, stored, call);
+    await noteLacking(context, call);
     if (build) await checkWithoutWriting(context, call);
   }
+}
+
+/**
+ * For a program that cannot store what its schema fills in: finds the indexes that lack such a
+ * value. Their queries are refused until a writer has stored it.
+ */
+async function noteLacking(context: Context, options: CallOptions): Promise<void> {
+  const { stored, indexes } = context.definitions.last as Definition;
+  const unswept = indexes.filter((index) => awaitsSweep(context, stored, index.stored));
+  const lacking = await findLacking(context, unswept, options);
+  context.upgrades.awaited = Array.from(lacking, (index) => index.stored.id);
 }
 
 /**
@@ -125,10 +137,9 @@ export async function deployAll(context: Context, options: BuildOptions): Promis
   const { onProgress: _, ...call } = options;
   const text = await retrying(() => store.get(layout.definitionKey, call));
   const definition = text === undefined ? undefined : definitions.parse(text);
-  const found = await findDefaults(context, "all", call);
-  let stored = await register(context, definition, found, false, options);
-  await registerDerived(context, stored, found, call);
-  stored = await registerDefaults(context, stored, found, call);
+  let stored = await register(context, definition, false, options);
+  await registerConversions(context, call, true);
+  stored = await registerDefaults(context, stored, call);
   stored = await abandonOldChecks(context, stored, call);
   stored = await migrate(context, stored, options);
   await deleteDropped(context, stored, call);
@@ -143,7 +154,6 @@ export async function deployAll(context: Context, options: BuildOptions): Promis
 async function register(
   context: Context,
   definition: Definition | undefined,
-  found: Defaults,
   servesEarly: boolean,
   options: BuildOptions,
 ): Promise<StoredDefinition> {
@@ -166,7 +176,7 @@ async function register(
     for (let attempt = 0, last = definition; attempt < CHECK_ATTEMPTS; attempt++) {
       const check = last && needsCheck(last) ? await checkMigrations(context, options) : undefined;
       const edit = (old: Definition, tx: TextTransaction): Promise<StoredDefinition> =>
-        withDeclared(context, tx, old, found, check);
+        withDeclared(context, tx, old, check);
       const stored = await editDefinition(context, call, edit, JSON.stringify(empty));
       if (hasMigrations(context, stored)) return stored;
       last = definitions.last;
@@ -175,7 +185,7 @@ async function register(
     if (exceedsLimit(error) && definition && needsCheck(definition)) {
       await checkUnlisted(context, call);
       const stored = await editDefinition(context, call, (old, tx) =>
-        withDeclared(context, tx, old, found, "unlisted"),
+        withDeclared(context, tx, old, "unlisted"),
       );
       if (servesEarly) await checkWithoutWriting(context, call);
       return stored;
@@ -206,7 +216,6 @@ async function withDeclared(
   context: Context,
   tx: TextTransaction,
   old: Definition,
-  found: Defaults,
   check: StoredCheck | "unlisted" | undefined,
 ): Promise<StoredDefinition> {
   const { layout } = context;
@@ -218,13 +227,13 @@ async function withDeclared(
   if (!hasMigrations(context, stored)) return stored;
   if (entryOf(stored, version) !== entryOf(old.stored, version)) {
     // The check has included the schema's defaults, and the sweep that now begins stores them.
-    const next = withDefaults(context, stored, found);
+    const next = withDefaults(context, stored);
     // A sweep that has already begun keeps its position, unless it has further defaults to store.
     if (next !== stored || entryOf(old.stored, version) === undefined)
       tx.delete(layout.buildKey(`${version}`));
     stored = next;
   }
-  return withDeclaredIndexes(context, tx, { ...old, stored: withNames(context, stored) }, found);
+  return withDeclaredIndexes(context, tx, { ...old, stored: withNames(context, stored) });
 }
 
 function hasMigrations({ codec: { version } }: Context, stored: StoredDefinition): boolean {

@@ -3,7 +3,9 @@
  * lists them in `dropped` until they are gone, so that another process can finish an interrupted
  * deletion.
  */
+
 import type { CallOptions } from "@titan/kv-common";
+import { reasonsOf } from "../format/computations.js";
 import type { StoredDefinition } from "../format/definition.js";
 import { SEPARATOR } from "../format/key-values.js";
 import { checkIdsOf } from "../format/migration-states.js";
@@ -31,8 +33,9 @@ export async function deleteDropped(
     if (id === ENDED_CHECKS) await deleteEndedChecks(context, options);
     else {
       // No writer adds entries or markers, since the definition lacks the index.
-      for (const start of [layout.indexPrefix(id), layout.markerPrefix(id)])
-        await deletePrefix(context, start + SEPARATOR, options);
+      const markers = layout.markerPrefix(id);
+      for (const prefix of [layout.indexPrefix(id) + SEPARATOR, markers + SEPARATOR, `${markers}.`])
+        await deletePrefix(context, prefix, options);
     }
     await editDefinition(context, options, ({ stored: old }) =>
       old.dropped.includes(id) ? { ...old, dropped: old.dropped.filter((one) => one !== id) } : old,
@@ -70,8 +73,9 @@ async function deleteEndedChecks(context: Context, options: CallOptions): Promis
   const { layout } = context;
   const step = async (tx: TextTransaction, keys: readonly string[]): Promise<[]> => {
     const { migrations = [], indexes } = (await readDefinition(context, tx)).stored;
+    const reasons = [...migrations.map(({ id }) => id), ...indexes.flatMap(reasonsOf)];
     const used = [
-      ...[...migrations, ...indexes].map(({ id }) => layout.markerPrefix(id) + SEPARATOR),
+      ...reasons.map((reason) => layout.markerPrefix(reason) + SEPARATOR),
       ...migrations.flatMap(({ check }) => checkIdsOf(check)).map((id) => layout.checkKey(id)),
     ];
     for (const key of keys) if (!used.some((start) => key.startsWith(start))) tx.delete(key);

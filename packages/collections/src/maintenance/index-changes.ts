@@ -7,20 +7,20 @@
  *    that writes their entries, so it never indexes a value that has been replaced.
  * 3. The index becomes "ready", and answers queries.
  */
+
 import type { CallOptions } from "@titan/kv-common";
+import { isDefault, withComputations } from "../format/computations.js";
 import type { DeclaredIndex, Definition, StoredDefinition } from "../format/definition.js";
 import { SEPARATOR } from "../format/key-values.js";
 import { dataOf, type IndexLayout, type StoredIndex } from "../format/layout.js";
 import type { BuildOptions } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
 import type { Context, TextTransaction } from "../records/context/context.js";
-import { foreignDefaults } from "../records/context/markers.js";
-import { migrateRecords } from "../records/writes/writes.js";
+import { upgradeRecords } from "../records/writes/writes.js";
 import { type Build, runBuild } from "./builds.js";
 import { checkRecords } from "./checks.js";
 import { editDefinition } from "./definition-edits.js";
 import { deleteDropped } from "./dropped-keys.js";
-import { type Defaults, defaultsOf, derivedPaths } from "./indexed-defaults.js";
 import { listOf } from "./sweep.js";
 
 const MAX_INDEXES = 64;
@@ -45,13 +45,11 @@ export async function withDeclaredIndexes(
   context: Context,
   tx: TextTransaction,
   old: Definition,
-  found: Defaults,
 ): Promise<StoredDefinition> {
   const { layout } = context;
   const { version } = context.codec;
   const added = missingIndexes(context, old);
   if (added.length === 0) return old.stored;
-  const mayHaveOlderWriters = (await tx.get(layout.definitionKey)) !== undefined;
   const [indexes, dropped] = [[...old.stored.indexes], [...old.stored.dropped]];
   if (indexes.length + added.length > MAX_INDEXES) {
     throw new RangeError(`${layout.name} would have more than ${MAX_INDEXES} indexes`);
@@ -67,17 +65,13 @@ export async function withDeclaredIndexes(
     let id: string;
     while (await isUsed((id = `${index.name}.${++lastIndex}`))) dropped.push(id);
     tx.delete(layout.buildKey(id));
-    const defaults = defaultsOf(index, found);
-    const converted = derivedPaths(index, found);
-    const isUnknown = found.isUnknown && mayHaveOlderWriters;
-    indexes.push({
+    const stored: StoredIndex = {
       id,
       ...index,
       state: "building",
       ...(version > 0 && { version }),
-      ...((defaults.length > 0 || isUnknown) && { defaults }),
-      ...(converted.length > 0 && { derived: true, converted }),
-    });
+    };
+    indexes.push(withComputations(stored, context.computed.of(index)));
   }
   return { ...old.stored, indexes, lastIndex, dropped };
 }
@@ -99,17 +93,15 @@ export async function buildIndex(
     isBuilding: (definition) => buildingIndex(definition, id) !== undefined,
     async step(tx, keys, definition) {
       const index = buildingIndex(definition, id) as IndexLayout;
-      const check = () => checkRecords({ context, tx, mode: "build" }, [index], keys);
-      const problems = await check();
-      if (!index.stored.defaults?.length) return problems;
-      if (problems.length === 0 && foreignDefaults(context, index.stored).length === 0) return [];
-      // The problems may only be defaults that are not stored yet. So this stores the program's own
-      // defaults, marks the records that lack those of another program, and checks again.
-      const ids = keys.map((key) => key.slice(layout.recordPrefix.length));
-      const duplicates = (await migrateRecords(context, tx, ids)).filter(
-        ({ type }) => type === "duplicate",
-      );
-      return duplicates.length > 0 ? duplicates : check();
+      const { own, foreign } = context.computed.compare(index.stored);
+      if (own.length > 0 || foreign.some(isDefault)) {
+        // This stores what the schema fills in, and marks the records that lack another's defaults.
+        const ids = keys.map((key) => key.slice(layout.recordPrefix.length));
+        const failed = await upgradeRecords(context, tx, ids);
+        const duplicates = failed.filter(({ type }) => type === "duplicate");
+        if (duplicates.length > 0) return duplicates;
+      }
+      return checkRecords({ context, tx, mode: "build" }, [index], keys);
     },
   };
   const problems = await runBuild(context, build, options, onProgress);

@@ -12,7 +12,7 @@ import { type Context, readDefinition, type TextTransaction } from "../records/c
 import { ownReasons } from "../records/context/markers.js";
 import { identityOf, originOf, timersOf } from "../records/context/origin.js";
 import { inOwnLine } from "../records/context/scopes.js";
-import { migrateRecords, type Unmigrated } from "../records/writes/writes.js";
+import { type Unmigrated, upgradeRecords } from "../records/writes/writes.js";
 import { SharedSweep } from "./shared-sweep.js";
 import { lastKey, sweep } from "./sweep.js";
 
@@ -28,11 +28,11 @@ const MAX_QUIET_QUERIES = 64;
 const quietQueries = new Memory(() => ({ count: 0, needed: 1 }));
 const sharedSweeps = new Memory(() => new SharedSweep());
 
-/** The handles of a collection share a sweep if they have the same version and indexed defaults. */
+/** The handles of a collection share a sweep if they have the same version and computations. */
 function sharedSweepOf(context: Context, reason: string): SharedSweep {
   const { owner, name } = identityOf(context);
-  const { codec, indexed } = context;
-  return sharedSweeps.of(owner, JSON.stringify([name, reason, codec.version, indexed.filled]));
+  const { codec, computed } = context;
+  return sharedSweeps.of(owner, JSON.stringify([name, reason, codec.version, computed.all]));
 }
 
 /**
@@ -52,7 +52,7 @@ export async function settleMarkers(
     const markers = context.layout.markerPrefix(reason);
     const step = (tx: TextTransaction, keys: readonly string[]): Promise<Problem[]> => {
       const ids = keys.map((key) => key.slice(markers.length));
-      return migrateRecords(context, tx, ids, { markers });
+      return upgradeRecords(context, tx, ids, { settles: reason });
     };
     const job = {
       prefix: markers + SEPARATOR,

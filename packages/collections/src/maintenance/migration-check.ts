@@ -6,6 +6,7 @@
  */
 
 import type { CallOptions } from "@titan/kv-common";
+import { isDefault } from "../format/computations.js";
 import type { Definition, StoredDefinition } from "../format/definition.js";
 import { hashOf } from "../format/hash.js";
 import { SEPARATOR } from "../format/key-values.js";
@@ -260,9 +261,10 @@ export function withPassed(
  * A migration that is corrected before it is complete has to be checked from the start, so the ID
  * depends on the source of the functions. If a bundler changes that, a check is merely repeated.
  */
-export function checkIdOf({ codec: { migrations }, declared, indexed }: Context): string {
+export function checkIdOf({ codec: { migrations }, declared, computed }: Context): string {
   const sources = migrations.map(({ name, source }) => [name, source]);
-  return hashOf(JSON.stringify([sources, declared, indexed.filled]));
+  const defaults = computed.all.filter(isDefault).map(({ path }) => path);
+  return hashOf(JSON.stringify([sources, declared, defaults]));
 }
 
 function withStarted(

@@ -5,7 +5,7 @@ import type { BuildOptions, Problem } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
 import { type Context, exceedsQuota, type TextTransaction } from "../records/context/context.js";
 import { putMarkers } from "../records/context/markers.js";
-import { migrateRecords } from "../records/writes/writes.js";
+import { upgradeRecords } from "../records/writes/writes.js";
 import { type Build, runBuild } from "./builds.js";
 import { editDefinition, withEntry } from "./definition-edits.js";
 import { deleteCheckKeys, withEndedCheck } from "./dropped-keys.js";
@@ -85,7 +85,7 @@ async function migrateStep(
 ): Promise<Problem[]> {
   const { layout, codec } = context;
   const ids = keys.map((key) => key.slice(layout.recordPrefix.length));
-  const problems = await migrateRecords(context, tx, ids);
+  const problems = await upgradeRecords(context, tx, ids);
   // Without migrations, the sweep only stores defaults. A record that cannot take its default must
   // not keep the collection from opening, so it is left for `verify` to report.
   if (codec.version === 0 || problems.length === 0) return [];

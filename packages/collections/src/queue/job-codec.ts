@@ -8,7 +8,7 @@ import {
   type StandardSchema,
 } from "@titan/kv-common";
 import { CollectionError } from "../model/errors.js";
-import { addedValues, valueAt } from "../records/codec/added-values.js";
+import { addedPaths, valueAt } from "../records/codec/added-values.js";
 import { toJsonData } from "../records/codec/json-data.js";
 
 type Json = { readonly text: string };
@@ -58,10 +58,13 @@ export class JobCodec {
     return attempt(() => {
       const data: unknown = JSON.parse(decoder.decode(value));
       const job = this.decode(value);
-      if (addedValues(data, job).length === 0) return undefined;
-      const added = addedValues(data, JSON.parse(schemaEncoder.encode(job).json.text));
-      for (const { path, value: part } of added)
-        Reflect.set(valueAt(data, path.slice(0, -1)) as object, path.at(-1) as string, part);
+      if (addedPaths(data, job).length === 0) return undefined;
+      const output: unknown = JSON.parse(schemaEncoder.encode(job).json.text);
+      const added = addedPaths(data, output);
+      for (const path of added) {
+        const parent = valueAt(data, path.slice(0, -1)) as object;
+        Reflect.set(parent, path.at(-1) as string, valueAt(output, path));
+      }
       const completed = encoder.encode(JSON.stringify(data));
       this.decode(completed);
       return added.length === 0 ? undefined : completed;

@@ -179,8 +179,6 @@ export class JobRun implements IsolatedRun {
       return this.#value === given || (await this.#lease(lacksRoom));
     } catch (cause) {
       if (!lacksRoom(cause)) throw cause;
-      // A default that reads the clock repeats its value within one millisecond.
-      await waitFor(this.#context.clock, 2, undefined, undefined, true);
       const areConstant = toText(this.#value) === toText(complete());
       this.#value = given;
       if (areConstant) return true;

@@ -6,9 +6,9 @@ import { keyForms } from "./context/key-forms.js";
 import { checkCall, type Scope } from "./context/scopes.js";
 import { writeMany } from "./writes/bulk-writes.js";
 import { coercedKeys } from "./writes/coerced-keys.js";
-import { readRecord } from "./writes/generated-values.js";
 import { updateMethods } from "./writes/record-updates.js";
 import { alreadyExists, type RecordWriter } from "./writes/record-writer.js";
+import { readRecord, readRecords } from "./writes/upgrading-reads.js";
 
 type RecordMethods = Omit<Records<unknown>, "by" | "live" | "clear" | keyof Index<unknown, []>>;
 
@@ -25,7 +25,7 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
       const text = await scope.get(layout.recordPrefix + id, options);
       return text === undefined
         ? getCoerced(key, options)
-        : readRecord(context, scope, { text, id }, options);
+        : readRecord(context, scope, { text, id }, options, scope.repeat === undefined);
     },
 
     async getMany(keys, options) {
@@ -35,13 +35,13 @@ export function recordMethods(context: Context, scope: Scope, writer: RecordWrit
       const ids = given.map((key) => layout.lookupId(toStored(key)));
       const storedKeys = ids.map((id) => layout.recordPrefix + id);
       const texts = await scope.getMany(storedKeys, options);
-      const read = (id: string, text: string | undefined): unknown =>
-        text === undefined ? undefined : readRecord(context, scope, { text, id }, options);
-      const isPlain = !codec.hasSchema && codec.version === 0;
-      if (isPlain && !texts.some((text) => text && codec.hasUnknownVersion(text)))
-        return ids.map((id, at) => read(id, texts[at]));
+      const rows = texts.map((text, at) =>
+        text === undefined ? undefined : { text, id: ids[at] as string },
+      );
+      const records = await readRecords(context, scope, rows, options);
+      if (!codec.hasSchema) return records;
       return Promise.all(
-        ids.map(async (id, at) => read(id, texts[at]) ?? getCoerced(given[at], options)),
+        records.map(async (record, at) => record ?? getCoerced(given[at], options)),
       );
     },
 

@@ -6,6 +6,7 @@
  * (see `records/context/markers.ts`). The *reader* declares every stored index and accepts any
  * migrations, since showing a record as it is stored harms nothing.
  */
+
 import { CALL_OPTIONS, isSameJson, type KeyValueStore, SKIP_DEFAULT_TTL } from "@titan/kv-common";
 import { checkOptions, isRecord } from "@titan/platform";
 import { createCollection } from "../collection.js";
@@ -19,10 +20,10 @@ import type { Collection, Database, Records } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
 import { REMOVE } from "../model/remove.js";
 import { checkTarget } from "../open-collection.js";
+import { ComputedFields } from "../records/codec/computed-fields.js";
 import { MigratingCodec } from "../records/codec/migrating-codec.js";
 import type { Context } from "../records/context/context.js";
 import { DefaultTtlCheck } from "../records/context/default-ttl-check.js";
-import { seenDefaults } from "../records/context/generated-defaults.js";
 import { KeyLimit } from "../records/context/key-limit.js";
 import type {
   CollectionDefinition,
@@ -108,15 +109,16 @@ function contextOf(
   definitions: DefinitionParser,
 ): Context {
   const { name } = layout;
+  const computed = new ComputedFields(undefined, []);
   return {
     db,
     store,
     layout,
     declared: [],
-    indexed: { paths: [], computable: [], filled: [], unfilled: [], unstored: [] },
+    computed,
+    upgrades: { awaited: [], deniedAtMs: Number.NEGATIVE_INFINITY },
     definitions,
-    codec: new MigratingCodec(layout, undefined, { migrations: [], definitions, indexedPaths: [] }),
-    seenDefaults: seenDefaults.of(db, name, undefined),
+    codec: new MigratingCodec(layout, undefined, { migrations: [], definitions, computed }),
     check: { id: "", unchanged: [] },
     wallClockMs: () => Date.now(),
     defaultTtl: new DefaultTtlCheck(store, name, `the collection ${name}`),

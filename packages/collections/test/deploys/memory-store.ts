@@ -7,6 +7,7 @@ import {
   fillPage,
   offerScanAndFetch,
   READ_ONLY,
+  REPEAT,
   type ScanAndFetch,
   type TransactionOptions,
 } from "@titan/kv-common";
@@ -19,6 +20,9 @@ type Range = { readonly [Bound in "prefix" | "gt" | "gte" | "lt" | "lte"]?: unkn
   readonly reverse?: boolean | undefined;
   readonly limit?: number | undefined;
 };
+
+/** The most runs of a read-only transaction, as in the real stores. */
+const MAX_SNAPSHOTS = 3;
 
 export interface Link {
   /** The present contents. A commit replaces the map, so each one is a snapshot. */
@@ -151,7 +155,13 @@ export class Connection {
     const maxRecords = maxAttempts === undefined ? Infinity : this.#link.recordsPerStep;
     for (let count = 1; count <= (maxAttempts ?? Infinity); count++) {
       const { tx, writes, isValid } = beginAttempt(await this.#read(), count, readOnly, maxRecords);
-      const result = await work(tx);
+      let repeats = false as boolean;
+      Object.assign(tx, readOnly && { [REPEAT]: () => (repeats = count < MAX_SNAPSHOTS) });
+      const result = await work(tx).catch((error: unknown) => {
+        if (!repeats) throw error;
+        return undefined as R;
+      });
+      if (repeats) continue;
       if (writes.size === 0) return result;
       await this.#link.pause();
       if (!isValid(this.#link.keys())) continue;

@@ -1,9 +1,12 @@
 /**
- * Plays random deploy histories against a plain model. `TITAN_SEED` replays one seed and prints its
- * whole history if it fails, and `TITAN_RUNS` sets the number of seeds.
+ * Plays random deploy histories against a plain model. In two of three, half of the programs run on
+ * Titan's last release. `TITAN_SEED` replays one seed and prints its whole history if it fails, and
+ * `TITAN_RUNS` sets the number of seeds.
  */
+
 import { seedFrom } from "@titan/platform/testing";
 import { beforeAll, test, vi } from "vitest";
+import { importLastRelease } from "../last-release.js";
 import { anyItem, anyQuery, anyWrite, IDS, list, put, remove } from "./calls.js";
 import type { Keys } from "./memory-store.js";
 import { duplicatesAt, hasOutdatedRecords } from "./model.js";
@@ -13,6 +16,7 @@ import { NAME, World } from "./world.js";
 
 const FIRST_SEED = seedFrom(process.env, 1);
 const RUNS = Number(process.env["TITAN_RUNS"] ?? (process.env["TITAN_SEED"] ? 1 : 80));
+const LAST_RELEASE = await importLastRelease();
 const CHECK_KEYS = `${NAME}#build##`;
 const ROUNDS = 4;
 const CALLS_PER_ROUND = 6;
@@ -125,7 +129,8 @@ async function checkRecovery(world: World, releases: readonly Release[]): Promis
     if (!(await program.open(false))) continue;
     for (const { id } of duplicatesAt(release, world.now)) await program.call(remove(id));
     world.check(rule, await program.build(), "build");
-    world.check("a build leaves no record behind", !hasOutdatedRecords(release, world.now), "");
+    const isBehind = hasOutdatedRecords(release, world.now, world.hasEarlierBuild);
+    world.check("a build leaves no record behind", !isBehind, "");
     for (const index of ["id", ...release.indexes]) {
       const all = list(release, { index, value: undefined });
       world.check(rule, await program.call(all, "in a snapshot"), all.text);
@@ -154,6 +159,8 @@ test.each(Array.from({ length: RUNS }, (_, at) => FIRST_SEED + at))(
   async (seed) => {
     const world = new World(seed);
     world.hasCompoundIndex = seed % 5 === 0;
+    world.lastRelease = seed % 3 === 0 ? undefined : LAST_RELEASE;
+    world.usesZod = seed % 7 < 4;
     const releases = planReleases(world.random);
     world.note(`where: ${JSON.stringify(releases[0]?.conditions)}`);
     await world.scheduler.run(playRounds(world, releases));

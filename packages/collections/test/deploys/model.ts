@@ -78,10 +78,18 @@ export function duplicatesAt(release: Release, instant: Instant): Item[] {
   );
 }
 
-export function hasOutdatedRecords(release: Release, { records }: Instant): boolean {
+/** @param onlyIndexed whether a record may lack a default that gives it no entry, and takes none */
+export function hasOutdatedRecords(
+  release: Release,
+  { records }: Instant,
+  onlyIndexed: boolean,
+): boolean {
+  const lacks = (item: Item, field: string): boolean =>
+    !(field in item) &&
+    (!onlyIndexed || [item, release.parse(item)].some((one) => release.isIndexed(field, one)));
   const defaults = Object.keys(release.defaults);
   return [...records.values()].some(
-    ({ version, item }) => version < release.version || defaults.some((field) => !(field in item)),
+    ({ version, item }) => version < release.version || defaults.some((one) => lacks(item, one)),
   );
 }
 

@@ -2,7 +2,8 @@
  * One simulated process that runs a release of the application. It makes one call at a time, and
  * checks each answer and each error against the model.
  */
-import { type Collection, isCollectionError, openCollection } from "../../src/index.js";
+import * as thisBuild from "../../src/index.js";
+import type { Titan } from "../last-release.js";
 import { type Call, IDS } from "./calls.js";
 import { Connection } from "./memory-store.js";
 import {
@@ -33,15 +34,22 @@ export class Program implements Writer {
   stepsLeft = Infinity;
   readonly #world: World;
   readonly #store: Connection;
-  #items!: Collection<Item, Item, "id">;
+  readonly #titan: Titan;
+  #items!: thisBuild.Collection<Item, Item, "id">;
 
   constructor(world: World, release: Release) {
-    this.name = `p${world.nextNumber()}${String(release)}`;
+    this.#titan = world.lastRelease && world.random.oneIn(2) ? world.lastRelease : thisBuild;
+    const suffix = this.#titan === thisBuild ? "" : " on the last release";
+    this.name = `p${world.nextNumber()}${String(release)}${suffix}`;
     this.release = release;
     this.#world = world;
     this.#store = new Connection({
       keys: () => world.keys,
-      commit: (writes) => world.commit(this, writes),
+      commit: (writes) => {
+        const builds = [...writes.keys()].some((key) => key.startsWith(`${NAME}#build#status.`));
+        world.hasEarlierBuild ||= builds && this.#titan !== thisBuild;
+        world.commit(this, writes);
+      },
       pause: () => this.#pause(),
       rowsPerCall: world.random.pick([0, 0, 2, 1000]),
       recordsPerStep: world.random.pick([2, 4, Infinity]),
@@ -62,7 +70,7 @@ export class Program implements Writer {
       where: release.conditions[field],
     });
     const options = {
-      schema: release.schema,
+      schema: world.usesZod ? release.zodSchema : release.schema,
       key: "id",
       indexes: Object.fromEntries(release.indexes.map((field) => [field, indexOn(field)])),
       migrations: release.migrations.map((change) => this.#migrationOf(change)),
@@ -70,7 +78,11 @@ export class Program implements Writer {
     };
     const isRefused = this.#isRefused;
     return this.#maintain(`open with build: ${build}`, async () => {
-      this.#items = (await openCollection(this.#store, NAME, options as never)) as never;
+      this.#items = (await this.#titan.openCollection(
+        this.#store,
+        NAME,
+        options as never,
+      )) as never;
       world.check("a refused release does not open", !isRefused, this.name);
       world.registered.add(release);
     });
@@ -165,7 +177,9 @@ export class Program implements Writer {
         (call.index === "price" && this.#world.hasCompoundIndex && isHeldBack(release, instant)) ||
         awaitsMigration(release, instant, call.index) ||
         isUnchecked(release, instants.slice(0, instants.indexOf(instant) + 1), call.index) ||
-        (scope === "in a snapshot" && hasOutdatedValues(release, instant, call.index));
+        (scope === "in a snapshot" &&
+          this.#titan !== thisBuild &&
+          hasOutdatedValues(release, instant, call.index));
       return code === "COLLECTION_INDEX_NOT_READY" && isUnready;
     };
     return call.writes === undefined ? excuseQuery : excuseWrite;
@@ -191,7 +205,7 @@ export class Program implements Writer {
       if (world.failure !== undefined) throw world.failure;
       world.note(`${this.name} fails with ${String(error)}`);
       if (!this.isAlive) return false;
-      if (!isCollectionError(error)) throw error;
+      if (!this.#titan.isCollectionError(error)) throw error;
       const { code, message } = error;
       const isJustified =
         (code === "COLLECTION_DEFINITION_CHANGED" && this.#isRefused) ||

@@ -1,4 +1,5 @@
 /** The releases of an imaginary application. Each makes one change to the release before it. */
+import { z } from "zod";
 import type { StandardSchema } from "../../src/index.js";
 import type { TestRandom } from "./scheduler.js";
 
@@ -98,6 +99,16 @@ export class Release {
       jsonSchema: { input: description, output: description },
     } as const;
     return { "~standard": standard };
+  }
+
+  get zodSchema(): StandardSchema {
+    const schemaOf = (field: string): z.ZodType => {
+      const given = this.defaults[field];
+      const value = z.union([z.string(), z.number(), z.boolean()]);
+      return given === undefined ? value.optional() : value.default(given);
+    };
+    const fields = [...this.#fields, "note"];
+    return z.object(Object.fromEntries(fields.map((field) => [field, schemaOf(field)])));
   }
 
   parse(item: Item): Item {

@@ -2,8 +2,10 @@
  * The store that all simulated programs share. It checks each committed change of a record against
  * the model, and fails the test if the model does not predict it.
  */
+
 import { AssertionError } from "node:assert";
 import { isDeepStrictEqual } from "node:util";
+import type { Titan } from "../last-release.js";
 import { type Keys, type Writes, withWrites } from "./memory-store.js";
 import { type Instant, isBuilt, matches, select, upgraded, type Versioned } from "./model.js";
 import { type Release, UNIQUE } from "./releases.js";
@@ -48,6 +50,12 @@ export class World {
   hasKilled = false;
   /** Whether the index of prices has a second field. No record has that field. */
   hasCompoundIndex = false;
+  /** Titan's last release, if some programs of this history run on it. */
+  lastRelease: Titan | undefined;
+  /** Whether such a program has built the index with a default. It stores one only if an entry needs it. */
+  hasEarlierBuild = false;
+  /** Whether the schemas are those of zod, whose structure Titan reads, or of an unknown library. */
+  usesZod = false;
   readonly #log: string[] = [];
   #lastNumber = 0;
 

@@ -232,16 +232,13 @@ test("a job that has no room for a new default still runs", async () => {
   expect(jobs()).toEqual([{ text, language: "English" }]);
 });
 
-test.each([
-  ["random", () => crypto.randomUUID()],
-  ["timestamp", () => new Date().toJSON()],
-])("a job that has no room for a %s default fails without running", async (_kind, generate) => {
+test("a job that has no room for a generated default fails without running", async () => {
   await using db = await Bitcask.open(":memory:", { values: "json", maxValueBytes: 1000 });
   const text = "x".repeat(980);
   await (await openQueue(db, "q")).add({ text });
   const schema = z.object({
     text: z.string(),
-    token: z.string().default(generate),
+    token: z.string().default(() => crypto.randomUUID()),
   });
   const queue = await openQueue(db, "q", { schema, backoffMs: [0] });
   const { runs, errors } = await drain(queue);

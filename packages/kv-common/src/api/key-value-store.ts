@@ -84,7 +84,7 @@ export interface KeyValueStore<V, K extends Key = string, W = NoInfer<V>> extend
   /**
    * Runs `callback` as one serializable transaction, and returns its result. It runs again if
    * something that it read has changed, so it should have no side effects. If it throws, nothing is
-   * written. With `readOnly` it runs once, on a snapshot.
+   * written. With `readOnly` it runs on a snapshot, and never conflicts.
    * @example await db.transaction(async (tx) => tx.put("b", (await tx.get("a")) ?? ""));
    */
   transaction<T>(

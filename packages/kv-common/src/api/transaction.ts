@@ -16,8 +16,9 @@ export interface TransactionOptions {
   /** Fails with `…_CONFLICT` after so many runs of the callback. @default no limit */
   readonly maxAttempts?: number | undefined;
   /**
-   * Runs the callback once on a snapshot. It never conflicts, blocks no writer and may read any
-   * amount. A write fails it with `…_TRANSACTION_MISUSED`. @default false
+   * Runs the callback on a snapshot. It never conflicts, blocks no writer and may read any amount.
+   * It runs again only if a collection's index lacks outdated records, which are then upgraded
+   * outside it. A write fails it with `…_TRANSACTION_MISUSED`. @default false
    */
   readonly readOnly?: boolean | undefined;
   /**

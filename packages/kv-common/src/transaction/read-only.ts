@@ -11,6 +11,8 @@ import type { KeyRead, SnapshotBackend, TransactionCoding, TransactionHost } fro
 
 /** The pause before a call asks again for a snapshot, when too many are open. */
 const REOPEN_MS = 50;
+/** The most runs of a callback whose collections keep meeting outdated records. */
+const MAX_RUNS = 3;
 
 export interface Readers extends TransactionHost {
   /** Identifies the store or client, whose transactions cannot be nested. */
@@ -28,7 +30,7 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
 {
   readonly backend: SnapshotBackend<Read>;
   readonly coding: TransactionCoding<V, K, W>;
-  readonly attempt = 1;
+  readonly attempt: number;
   readonly limits = undefined;
   readonly isReadOnly = true;
   readonly isQuery: boolean;
@@ -36,6 +38,8 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
   readonly writesRecords = false;
   onEndInCommit: undefined;
   readonly #readers: Readers;
+  readonly #mayRepeat: boolean;
+  #wantsRepeat = false;
   #hasSnapshot = false;
   #current: Attempt<V, K, W, Read> | undefined;
 
@@ -45,8 +49,11 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
     backend: SnapshotBackend<Read>,
     coding: TransactionCoding<V, K, W>,
     options: RunOptions,
+    attempt: number,
   ) {
     super(readers, line, options);
+    this.attempt = attempt;
+    this.#mayRepeat = attempt < Math.min(MAX_RUNS, options.maxAttempts ?? MAX_RUNS);
     this.#readers = readers;
     this.backend = backend;
     this.coding = coding;
@@ -58,12 +65,24 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
     return this.#current?.isIdle === true ? "callback" : undefined;
   }
 
-  run<T>(callback: TransactionCallback<T, V, K, W>): Promise<T> {
+  /** @param again starts the next run, if this one has asked for it */
+  run<T>(
+    callback: TransactionCallback<T, V, K, W>,
+    again: (timeoutMs: number) => Promise<T>,
+  ): Promise<T> {
     this.#readers.running.add(this);
-    return this.whenAdmitted(() => this.#runOnce(callback));
+    return this.whenAdmitted(() => this.#runOnce(callback, again));
   }
 
-  async #runOnce<T>(callback: TransactionCallback<T, V, K, W>): Promise<T> {
+  repeat(): boolean {
+    return (this.#wantsRepeat = this.#mayRepeat);
+  }
+
+  async #runOnce<T>(
+    callback: TransactionCallback<T, V, K, W>,
+    again: (timeoutMs: number) => Promise<T>,
+  ): Promise<T> {
+    let leftMs: number;
     let settled: Settled<T>;
     let failure: unknown;
     try {
@@ -84,12 +103,14 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
       this.#current = attempt;
       settled = await runCallback(this.#readers.owner, () => callback(attempt.tx), attempt);
       if (attempt.failure !== undefined) throw attempt.failure.error;
+      leftMs = this.#wantsRepeat ? Math.max(1, Math.floor(this.remainingMs())) : 0;
     } catch (error) {
       failure = error;
       throw error;
     } finally {
       if (this.ended === undefined) this.#release(failure);
     }
+    if (this.#wantsRepeat && this.ended === undefined) return again(leftMs);
     if ("error" in settled) throw settled.error;
     return settled.value;
   }

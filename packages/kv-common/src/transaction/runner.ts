@@ -109,14 +109,21 @@ export class TransactionRunner {
     );
   }
 
+  /** @param newBackend is called for each run of the callback */
   runReadOnly<T, V, K extends Key, W, Read extends KeyRead>(
-    backend: SnapshotBackend<Read>,
+    newBackend: () => SnapshotBackend<Read>,
     coding: TransactionCoding<V, K, W>,
     callback: TransactionCallback<T, V, K, W>,
     options: TransactionOptions = {},
+    attempt: number = 1,
   ): Promise<T> {
+    const backend = newBackend();
+    const again = (timeoutMs: number): Promise<T> => {
+      const rest = { ...options, timeoutMs, independent: true };
+      return this.runReadOnly(newBackend, coding, callback, rest, attempt + 1);
+    };
     return this.#start("reads", backend, callback, options, ({ line }) =>
-      new ReadOnlyCall(this.#readers, line, backend, coding, options).run(callback),
+      new ReadOnlyCall(this.#readers, line, backend, coding, options, attempt).run(callback, again),
     );
   }
 

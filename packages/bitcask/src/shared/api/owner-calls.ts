@@ -43,12 +43,12 @@ export function ownerBackend(handle: Handle): ByteBackend {
       // A commit that yields to waiting transactions uses up an attempt. So a call with `maxAttempts`
       // never yields, and spends its attempts only on real conflicts.
       const yields = limits.maxAttempts === undefined;
-      const backend = new SharedBackend(handle, sync, yields);
+      const newBackend = (): SharedBackend => new SharedBackend(handle, sync, yields);
       const { transactions } = handle.membership;
       if (limits.readOnly === true)
-        return transactions.runReadOnly(backend, coding, callback, limits);
+        return transactions.runReadOnly(newBackend, coding, callback, limits);
       const startedMs = handle.options.clock.monotonicMs();
-      return transactions.run(backend, coding, callback, limits).catch((error: unknown) => {
+      return transactions.run(newBackend(), coding, callback, limits).catch((error: unknown) => {
         if (error !== LOST) throw error;
         if (limits[RECORD_WRITE]?.turn?.hasEnded === true) {
           const message = `${LOST.message}, and a later write of the record has gone ahead`;

@@ -74,11 +74,18 @@ export class Transactions {
     const coding = codingOf(codec);
     const run = (): Promise<T> => {
       if (options?.readOnly === true) {
-        const backend = new ClusterSnapshotBackend(this.#snapshots, keyspace);
-        const result = this.#runner.runReadOnly(backend, coding, callback, options);
+        const backends: ClusterSnapshotBackend[] = [];
+        const newBackend = (): ClusterSnapshotBackend => {
+          const backend = new ClusterSnapshotBackend(this.#snapshots, keyspace);
+          backends.push(backend);
+          return backend;
+        };
+        const result = this.#runner.runReadOnly(newBackend, coding, callback, options);
         // An edge runtime cancels what is in flight when its request ends, which would leave the
         // snapshot open until its lease expires.
-        return caller.options.isolatesCalls ? result.finally(() => backend.released) : result;
+        const released = (): Promise<unknown> =>
+          Promise.all(backends.map(async (one) => one.released));
+        return caller.options.isolatesCalls ? result.finally(released) : result;
       }
       const timeoutMs = options?.timeoutMs ?? caller.options.timeoutMs;
       const backend = new ClusterBackend(this.#deps, keyspace, timeoutMs);

@@ -4,7 +4,7 @@
  */
 import { formatPath, type JsonPath } from "@titan/kv-common";
 import { kindOf } from "@titan/platform/portable-checks";
-import { toFieldPath } from "./stripped-fields.js";
+import { toFieldPath } from "../../format/path-steps.js";
 
 const UNSORTED = ["Temporal.Instant", "Temporal.ZonedDateTime", "Temporal.Duration"];
 

@@ -1,14 +1,11 @@
-/** Infers a field's default and types from Standard JSON Schema, which zod and ArkType offer. */
+/** Reads the defaults of another library's schema from Standard JSON Schema, if it offers that. */
 import type { StandardSchema } from "@titan/kv-common";
 import { isRecord } from "@titan/platform";
-import { stepsOf } from "../../format/defaults.js";
+import { stepsOf } from "../../format/path-steps.js";
 
 type Fields = Record<string, unknown>;
 
-/**
- * The JSON Schemas of a schema's input and output. Creating them calls the schema's default
- * functions, so it is put off until they are needed.
- */
+/** The JSON Schemas of a schema's input and output. */
 export class Description {
   readonly #input: unknown = {};
   readonly #output: unknown = {};
@@ -37,12 +34,6 @@ export class Description {
     if (requiring(outputs) <= requiring(inputs)) return false;
     // The result of a transform counts as required, although it may be `undefined`.
     return values.some(isOpen) ? undefined : true;
-  }
-
-  /** Whether some variant of the field has the type of `value`. */
-  allows(path: string, value: unknown): boolean {
-    const types = variantsAt(this.#output, stepsOf(path)).flatMap(({ type }) => type);
-    return types.includes(typeof value) || (typeof value === "number" && types.includes("integer"));
   }
 }
 

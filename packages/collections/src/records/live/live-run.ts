@@ -65,7 +65,6 @@ export class LiveRun {
     this.#noted = new NotedReads(snapshot, reads);
     this.#followed = following;
     this.#live = {
-      repeat: () => void (this.wantsRepeat = true),
       run: following.guard.currentRun(),
       resume: following.resume,
     };
@@ -127,6 +126,7 @@ export class LiveRun {
     const inSnapshot = async <R>(work: (tx: TextTransaction) => Promise<R>): Promise<R> => work(tx);
     const scope: Scope = {
       isShared: true,
+      repeat: () => (this.wantsRepeat = true),
       live: this.#live,
       get: async (key) => (await keyLimit.read(tx, [key]))[0],
       getMany: (keys) => keyLimit.read(tx, keys),

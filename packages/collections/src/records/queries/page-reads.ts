@@ -17,13 +17,14 @@ import {
 import type { Scope } from "../context/scopes.js";
 import type { FindPending } from "../plans/pending-entries.js";
 import type { QueryPlan, QueryTarget } from "../plans/query-plan.js";
-import { markProvisional, settleRows, storeRows } from "./provisional-rows.js";
+import { findOutdated, settleRows, storeRows } from "./outdated-rows.js";
 import { checkBounds, checkOrdered } from "./query-bounds.js";
 import { entriesOf, MAX_ROWS, skipEntries } from "./query-entries.js";
 import { fetchRows, type PageRows, type Wanted } from "./query-fetch.js";
 import {
   type Entry,
   firstOfEachRecord,
+  notReady,
   type Reading,
   type Row,
   type Rows,
@@ -93,15 +94,15 @@ export function pageReader(
         plan.isLookup ? hasRow : undefined,
       );
       if (wanted.keysOnly === true) break;
-      if (scope.live !== undefined) {
+      if (scope.repeat !== undefined) {
         // Reading the snapshot again would give the same rows.
-        if (!(await settleRows(querying, plan, found.rows))) scope.live.repeat();
-        break;
+        if ((await settleRows(querying, plan, found.rows)) || scope.repeat()) break;
+        throw notReady(target, "has outdated records, which this snapshot holds in other places");
       }
-      const provisional = markProvisional(context, found.rows);
+      const outdated = findOutdated(context, found.rows);
       // Limit the attempts, because an older program may keep writing outdated records.
-      if (provisional.length === 0 || attempt === SETTLE_ATTEMPTS) break;
-      if (await storeRows(querying, plan, provisional)) break;
+      if (outdated.length === 0 || attempt === SETTLE_ATTEMPTS) break;
+      if (await storeRows(querying, plan, outdated)) break;
     }
     if (wanted.kind !== "unique" && wanted.after === plan.after) {
       const ends = [found.rows[0]?.position, found.rows.at(-1)?.position];

@@ -15,7 +15,6 @@ import {
   storedKindsAt,
   type TransactionRange,
 } from "@titan/kv-common";
-import { stepsOf } from "../../format/defaults.js";
 import type { Field } from "../../format/field-paths.js";
 import {
   AFTER_PARTS,
@@ -24,6 +23,7 @@ import {
   kindOf,
   SEPARATOR,
 } from "../../format/key-values.js";
+import { stepsOf } from "../../format/path-steps.js";
 import { CollectionError, show } from "../../model/errors.js";
 import { checkOrder } from "../codec/stored-bounds.js";
 import type { Listed } from "../context/scopes.js";

@@ -15,6 +15,7 @@ import { timersOf } from "../context/origin.js";
 import { compareIn } from "../plans/merged-plans.js";
 import type { FindPending } from "../plans/pending-entries.js";
 import { cursorAt, type Querying, type QueryPlan } from "../plans/query-plan.js";
+import { settleRows } from "./outdated-rows.js";
 import {
   begin,
   DEFAULT_LIMIT,
@@ -25,7 +26,6 @@ import {
   readPart,
   SETTLE_ATTEMPTS,
 } from "./page-reads.js";
-import { settleRows } from "./provisional-rows.js";
 import { MAX_ROWS } from "./query-entries.js";
 import { type Row, type Rows, SKIPPED, select } from "./query-rows.js";
 

@@ -14,7 +14,7 @@ import { keyForms } from "../context/key-forms.js";
 import { isKeyTooLarge } from "../context/key-limit.js";
 import { storeScope } from "../context/scopes.js";
 import { checkWatchedKey } from "../writes/coerced-keys.js";
-import { readRecord } from "../writes/generated-values.js";
+import { readRecord } from "../writes/upgrading-reads.js";
 
 const OPTIONS: OptionNames<CollectionWatchOptions<unknown>> = KEY_WATCH_OPTIONS;
 

@@ -7,15 +7,15 @@
  * returns for any invalid value, is not a form of the key.
  */
 import { attempt, isSameJson, outputOf, schemasAt, usesFallbackAt } from "@titan/kv-common";
-import { stepsOf } from "../../format/defaults.js";
 import { encodePart } from "../../format/key-values.js";
 import { keyOf } from "../../format/layout.js";
+import { stepsOf } from "../../format/path-steps.js";
 import type { RecordOptions } from "../../model/api.js";
 import { CollectionError, show } from "../../model/errors.js";
 import type { Context } from "../context/context.js";
 import { keyForms } from "../context/key-forms.js";
 import type { Scope } from "../context/scopes.js";
-import { readRecord } from "./generated-values.js";
+import { readRecord } from "./upgrading-reads.js";
 
 type OnMiss<R> = (key: unknown, options: RecordOptions | undefined) => Promise<R>;
 

@@ -28,8 +28,8 @@ import { type Context, learnVersions, type TextTransaction } from "../context/co
 import { keyForms } from "../context/key-forms.js";
 import { checkCall, type Scope } from "../context/scopes.js";
 import { coercedKeys } from "./coerced-keys.js";
-import { decodeIfSettled, withGeneratedDefaults } from "./generated-values.js";
 import type { RecordWriter } from "./record-writer.js";
+import { withDefaults } from "./upgrading-reads.js";
 import type { Transact } from "./write-order.js";
 import { type Replaced, writeRecords } from "./writes.js";
 
@@ -188,14 +188,17 @@ async function updateRecord(
     if (next === undefined) {
       if (fingerprintOf(old) !== before)
         throw new TypeError("the update() callback changed its argument but did not return it");
-      if (text === undefined || decodeIfSettled(context, text, id) !== undefined)
+      if (
+        text === undefined ||
+        !(codec.lacksMigrations(text) || withDefaults(context, { text, id }))
+      )
         return unmigratable ? codec.decode(text as string, id) : old;
       next = { ...(old as object) };
     }
     const indexed = context.declared.flatMap(fieldsReadBy);
     const maintained = patched && storedIndexFields(context, definition);
     // A patch leaves the other fields as they are stored, but its result shows their defaults.
-    const base = (patched && withGeneratedDefaults(context, text, id)?.text) ?? text;
+    const base = patched && text ? (withDefaults(context, { text, id })?.text ?? text) : text;
     const update =
       base === undefined ? undefined : { text: base, shown, indexed, places, patched, maintained };
     let encoded = next === REMOVE ? undefined : codec.encode(next, update);

@@ -20,7 +20,8 @@ export interface Definition extends Partial<Record<Link | Content, Schema>> {
   getter?(value?: unknown): Schema;
   // Only zod has these.
   readonly shape?: Fields;
-  readonly checks?: readonly { readonly _zod: { readonly def: { readonly check: string } } }[];
+  readonly checks?: readonly ZodCheck[];
+  readonly coerce?: boolean;
   readonly reverseTransform?: unknown;
   readonly catchValue?: unknown;
   readonly typeName?: string;
@@ -28,16 +29,25 @@ export interface Definition extends Partial<Record<Link | Content, Schema>> {
   readonly entries?: Fields;
   readonly default?: unknown;
   readonly fallback?: unknown;
-  readonly pipe?: readonly { readonly kind: string }[];
+  readonly pipe?: readonly { readonly kind: string; readonly type: string }[];
   "~run"?(input: { value: unknown }, config: object): { readonly value: unknown };
+}
+
+/** zod 3 names a check by `kind`. */
+interface ZodCheck {
+  readonly kind?: string;
+  readonly _zod?: { readonly def: { readonly check: string; readonly tx?: unknown } };
 }
 
 /** A node of an ArkType schema, as its property `json` describes it. */
 export interface ArkNode {
   readonly domain?: unknown;
   readonly unit?: unknown;
-  readonly morphs?: unknown;
+  readonly morphs?: readonly unknown[];
   readonly sequence?: unknown;
+  // A tuple's `sequence` has these.
+  readonly prefix?: readonly unknown[];
+  readonly variadic?: unknown;
   readonly undeclared?: string;
   readonly required?: readonly ArkField[];
   readonly optional?: readonly ArkField[];
@@ -60,7 +70,6 @@ export interface Schema extends StandardSchema {
   encode?(output: unknown): unknown;
   // These are called only in ArkType.
   get?(name: string): Schema;
-  pick?(name: string): Schema;
   exclude?(type: string): Schema;
 }
 

@@ -29,7 +29,6 @@ interface Details extends Definition {
   readonly values?: readonly unknown[];
   readonly literal?: unknown;
   readonly unknownKeys?: string;
-  readonly coerce?: boolean;
 }
 
 const SCALARS = new Map<unknown, StoredKind>([

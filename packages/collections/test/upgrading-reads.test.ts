@@ -1,4 +1,4 @@
-/** A read stores a default that another read might not repeat, in any field. */
+/** A read stores every value that the schema adds, in any field. */
 import { randomUUID } from "node:crypto";
 import { Bitcask } from "@titan/bitcask";
 import { MemoryFileSystem } from "@titan/platform/testing";
@@ -62,12 +62,22 @@ describe.each(["store", "test server"])("on the %s", (backend) => {
     expect(new Set(reads.map((user) => user!.token)).size).toBe(1);
   });
 
-  test("a transaction stores it, and a read-only one is refused", async () => {
+  test.each([false, true])("a transaction stores it (readOnly: %s)", async (readOnly) => {
     const { db, bare, users } = await deploy(WithToken, {}, backend);
-    const read = (readOnly: boolean) => db.transaction((tx) => users.in(tx).get(1), { readOnly });
-    await expect(read(true)).rejects.toMatchObject(NOT_STORED);
-    expect(await read(false)).toEqual(await bare.get(1));
-    expect(await read(true)).toEqual(await bare.get(1));
+    const read = () => db.transaction((tx) => users.in(tx).get(1), { readOnly });
+    expect(await read()).toEqual(await bare.get(1));
+    expect(await read()).toEqual(await bare.get(1));
+  });
+
+  test("a snapshot does not take a later write for the default", async () => {
+    const schema = WithToken.extend({ balance: z.number().default(0) });
+    const { db, bare, users } = await deploy(schema, {}, backend);
+    const read = async (tx: Parameters<Users["in"]>[0]) => {
+      await users.patch(1, { balance: 100 } as never, { independent: true });
+      return users.in(tx).get(1);
+    };
+    const shown = await db.transaction(read, { readOnly: true });
+    expect(shown).toEqual({ ...(await bare.get(1)), balance: 0 });
   });
 });
 
@@ -100,7 +110,8 @@ test.each<[string, unknown, object]>([
   ["Valibot's default for null", v.object(valibot), { token: null }],
 ])("a value for %s is stored", async (_, schema, old) => {
   const { bare, users } = await deploy(schema as z.ZodType, old);
-  const before = await bare.get(1);
+  // The build of the index may have upgraded the record.
+  const before = await bare.put({ id: 1, name: "Ada", ...old });
   const shown = await users.get(1);
   expect(await bare.get(1)).not.toEqual(before);
   vi.setSystemTime(Date.now() + 60_000);
@@ -127,16 +138,73 @@ test("a choice that often repeats is stored for every record", async () => {
   expect((await users.list()).items).toEqual((await bare.list()).items);
 });
 
-test("constant and derived values are not stored", async () => {
+test("constant and derived values are stored, by the first read only", async () => {
   const schema = User.extend({ plan: z.string().default("free") }).transform((user) => ({
     ...user,
     size: user.name.length,
   }));
-  const { bare, users } = await deploy(schema);
+  const { db, bare, users } = await deploy(schema);
   await bare.put({ id: 2, name: "Grace" });
-  const before = await bare.list();
   expect((await users.list()).items).toMatchObject([{ plan: "free", size: 3 }, { size: 5 }]);
-  expect(await bare.list()).toEqual(before);
+  const stored = await Array.fromAsync(db.entries({ prefix: "users#r" }));
+  expect(await bare.list()).toEqual(await users.list());
+  expect(await Array.fromAsync(db.entries({ prefix: "users#r" }))).toEqual(stored);
+});
+
+test("a get runs a default twice, and later ones never", async () => {
+  const today = vi.fn(() => "2030-01-07");
+  const { users } = await deploy(User.extend({ day: z.string().default(today) }));
+  today.mockClear();
+  await users.get(1);
+  today.mockReturnValue("2030-01-08");
+  expect(await users.get(1)).toMatchObject({ day: "2030-01-07" });
+  expect(today).toHaveBeenCalledTimes(2);
+});
+
+test("nothing is added to a value that a fallback hides, but to the items beside it", async () => {
+  const Home = z.object({ city: z.string(), token }).catch({ city: "?", token: "?" });
+  const schema = User.extend({ homes: Home.array(), role: z.string().catch("user") });
+  const { bare, users } = await deploy(schema, {
+    homes: [{ town: "a" }, { city: "b" }],
+    role: null,
+  });
+  const { homes } = (await users.get(1)) as never as z.infer<typeof schema>;
+  expect(await bare.get(1)).toEqual({
+    id: 1,
+    name: "Ada",
+    homes: [{ town: "a" }, homes[1]],
+    role: null,
+  });
+});
+
+test("a default is not added to the wrong item of an array that the schema sorts", async () => {
+  const Item = z.object({ n: z.number(), unit: z.string().default("EUR") });
+  const items = Item.array().transform((all) => all.toSorted((a, b) => a.n - b.n));
+  const old = { items: [{ n: 2 }, { n: 1, unit: "USD" }] };
+  const { bare, users } = await deploy(User.extend({ items }), old);
+  expect(await users.get(1)).toMatchObject({ items: [{ unit: "USD" }, { unit: "EUR" }] });
+  expect(await bare.get(1)).toEqual({ id: 1, name: "Ada", ...old });
+});
+
+test("a record that has no room for a constant default is still read", async () => {
+  await using db = await Bitcask.open(":memory:", { maxValueBytes: 1000 });
+  const bare = await openCollection(db, "users", { key: "id" });
+  await bare.putMany([
+    { id: 1, name: "x".repeat(975) },
+    { id: 2, name: "Grace" },
+  ]);
+  const schema = User.extend({ plan: z.string().default("free") });
+  const users = await openCollection(db, "users", { key: "id", schema });
+  expect((await users.list()).items).toMatchObject([{ plan: "free" }, { plan: "free" }]);
+  expect((await bare.list()).items.map((user) => user["plan"])).toEqual([undefined, "free"]);
+});
+
+test("an older version does not bring back a field that a migration has removed", async () => {
+  const { db, users } = await deploy(User.extend({ plan: z.string().default("free") }));
+  const migrations = [allow("no-plan", ({ plan: _, ...user }) => user)];
+  const newer = await openCollection(db, "users", { key: "id", migrations, schema: User.strict() });
+  expect(await users.get(1)).toMatchObject({ plan: "free" });
+  expect(await newer.get(1)).toEqual({ id: 1, name: "Ada" });
 });
 
 test("an older version stores its default in a migrated record", async () => {
@@ -176,7 +244,7 @@ describe.each(["store", "test server"])("a filter on the %s", (backend) => {
   });
 });
 
-test("a default that follows the clock by seconds is stored once it has changed", async () => {
+test("a default that follows the clock by seconds stays as it was first read", async () => {
   const until = z.number().default(() => Math.floor(Date.now() / 1000) + 3600);
   const { bare, users } = await deploy(User.extend({ until }));
   await users.get(1);
@@ -185,7 +253,7 @@ test("a default that follows the clock by seconds is stored once it has changed"
   expect(await bare.get(1)).toEqual(shown);
 });
 
-test("a read-only transaction refuses the current time that a migration has not stored", async () => {
+test("a read-only transaction has the current time of a migration stored", async () => {
   const { db } = await openStore();
   const older = await openCollection(db, "users", { key: "id" });
   const migrations = [allow("stamp", (user) => ({ at: Date.now(), ...user }))];
@@ -193,7 +261,7 @@ test("a read-only transaction refuses the current time that a migration has not 
   const read = (id: number) => db.transaction((tx) => users.in(tx).get(id), { readOnly: true });
   for (let id = 0; id < 20; id++) {
     await older.put({ id });
-    await expect(read(id)).rejects.toMatchObject({ code: "COLLECTION_DECODE_FAILED" });
+    expect(await read(id)).toEqual(await users.get(id));
   }
   const stamped = { id: 20, at: Date.now() };
   await older.put(stamped);
