@@ -8,6 +8,8 @@ import { defineConfig, type TestUserConfig } from "vitest/config";
 interface PresetOptions extends TestUserConfig {
   /** Files that inspect or change their process, and so need one of their own. */
   readonly isolated?: string[];
+  /** Files that run a second time, with other environment variables. */
+  readonly again?: { name: string; files: string[]; env: Record<string, string> };
 }
 
 /** Keeps the spools of followers out of the user's home directory. */
@@ -39,7 +41,7 @@ function inMode(files: string[], mode: string): string[] {
   return files.filter((file) => file.endsWith(".long.test.ts") === (mode === "long"));
 }
 
-export function preset({ isolated = [], ...overrides }: PresetOptions = {}) {
+export function preset({ isolated = [], again, ...overrides }: PresetOptions = {}) {
   return defineConfig(({ mode }) => ({
     test: {
       projects: [
@@ -60,6 +62,11 @@ export function preset({ isolated = [], ...overrides }: PresetOptions = {}) {
           mode,
           test: { name: "isolated", include: inMode(isolated, mode) },
         },
+        ...(again ? [again] : []).map(({ name, files, env }) => ({
+          extends: true as const,
+          mode,
+          test: { name, include: inMode(files, mode), env, isolate: false },
+        })),
       ],
       // Node loads built packages itself. Vite would transform them, which is slow to load and run.
       server: { deps: { external: [/\/(packages|apps)\/[^/]+\/dist\//] } },

@@ -16,7 +16,7 @@ const NOTHING = { prefix: "none", holdMs: 1 };
 const WAYS = ["pipelined", "unary"] as const;
 type Way = (typeof WAYS)[number];
 
-const run = Reflect.get(Calls.prototype, "run");
+const start = Reflect.get(Calls.prototype, "start");
 const take = Reflect.get(Router.prototype, "take");
 
 afterEach(() => vi.restoreAllMocks());
@@ -34,7 +34,7 @@ async function consume(client: Pick<TitanClient, "take" | "delete">, limit = 1) 
 
 /** @returns a function that tells how the takes since its last call have arrived */
 function observe(): () => Way[] {
-  const { mock } = vi.spyOn(Calls.prototype, "run");
+  const { mock } = vi.spyOn(Calls.prototype, "start");
   return () =>
     mock.calls
       .splice(0)
@@ -76,9 +76,9 @@ test("a take fails with the advice to upgrade a node that does not know it", () 
   withTitan(async ({ client }) => {
     await client.putMany(JOBS);
     const arrived = await untilSent(client, "pipelined");
-    vi.spyOn(Calls.prototype, "run").mockImplementation(async function (this: Calls, ...call) {
-      if (call[0] !== "take" || wayOf(call[4]) === "unary") return run.apply(this, call);
-      return { type: "failure", failure: this.describe(invalidField("call", "must be set")) };
+    vi.spyOn(Calls.prototype, "start").mockImplementation(function (this: Calls, ...call) {
+      if (call[0] !== "take" || wayOf(call[4]) === "unary") return start.apply(this, call);
+      call[5].fail(this.describe(invalidField("call", "must be set")));
     });
     await expect(consume(client)).rejects.toMatchObject({
       code: "CLIENT_UNIMPLEMENTED",

@@ -5,8 +5,9 @@ import {
   type PipelineResponse,
 } from "@titan/proto";
 import { describe, expect, test, vi } from "vitest";
+import { TitanClient } from "../src/index.js";
 import { RpcFailure, systemClock } from "../src/model/ports.js";
-import { Pipeline } from "../src/transport/pipeline.js";
+import { StreamPipeline } from "../src/transport/stream-pipeline.js";
 import { FakeNode } from "./fakes/fake-node.js";
 import { afterTest, clientOf, FAST, failureOf, hang, startNode } from "./fakes/harness.js";
 import { NodeLikeClock, settle } from "./fakes/timers.js";
@@ -43,7 +44,7 @@ function rig() {
     })();
     return answers();
   };
-  const pipeline = new Pipeline(open, { clock, onLeader: () => {} });
+  const pipeline = new StreamPipeline(open, { clock, onLeader: () => {} });
   const ask = (key: string, signal = new AbortController().signal) => {
     const value = { key: Buffer.from(key), keyspace: "", read: undefined };
     const answer = pipeline.call({ $case: "get", value }, signal, 1_000);
@@ -285,7 +286,7 @@ describe("a client", () => {
   test("tells to upgrade a node that does not know a call, and applies nothing", async () => {
     const node = await FakeNode.start(0, false);
     afterTest(() => node.kill());
-    const client = clientOf([node.endpoint]);
+    await using client = new TitanClient({ endpoints: [node.endpoint], timeoutMs: 60_000 });
     const refusal = {
       code: "CLIENT_UNIMPLEMENTED",
       outcome: "not-applied",

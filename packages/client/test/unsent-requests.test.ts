@@ -6,13 +6,13 @@ import { Cleanup } from "../src/call/cleanup.js";
 import { TitanClient } from "../src/fetch/index.js";
 import { CallScope } from "../src/model/call-scope.js";
 import type { PipelinedCall } from "../src/model/request-size.js";
-import { Pipeline } from "../src/transport/pipeline.js";
+import { StreamPipeline } from "../src/transport/stream-pipeline.js";
 import { NodeLikeClock } from "./fakes/timers.js";
 
 test("a pipeline withdraws a queued request, and keeps a sent one", async () => {
   const clock = new NodeLikeClock();
   const sent: unknown[] = [];
-  const pipeline = new Pipeline(
+  const pipeline = new StreamPipeline(
     async function* (requests) {
       for await (const { calls = [] } of requests) sent.push(...calls.map(({ id }) => id));
       yield* [];

@@ -22,7 +22,8 @@ import {
 } from "../recovery/snapshots/snapshot-service.js";
 import { createStandbyService } from "../recovery/standby/standby-service.js";
 import { toKvLimits } from "../routing/open-routing.js";
-import { createPipelineService, type PipelinedShards } from "./grpc/pipeline-service.js";
+import type { PipelineDeps, PipelinedShards } from "./grpc/pipeline.js";
+import { createPipelineService } from "./grpc/pipeline-service.js";
 import { createWatchService } from "./grpc/watch-service.js";
 import type { CallPath } from "./node-extension.js";
 
@@ -35,7 +36,7 @@ export interface HandlerSetup
   readonly cluster: () => (Cluster & Shards & Recovery) | undefined;
 }
 
-export function createCallPath(setup: HandlerSetup): CallPath {
+export function createCallPath(setup: HandlerSetup): CallPath & { pipelines: PipelineDeps } {
   const { settings, ports, access, calls, adminCalls, founding } = setup;
   const { requestTimeout } = settings;
   const opened = () => {
@@ -48,9 +49,15 @@ export function createCallPath(setup: HandlerSetup): CallPath {
   let pipelined: PipelinedShards | undefined;
   const shards = () =>
     (pipelined ??= setup.cluster() && { kvCalls, snapshotCalls, router: opened().router });
+  const pipelines: PipelineDeps = {
+    current: shards,
+    refusal: () => founding.refusal(),
+    calls,
+    requestTimeoutMs: requestTimeout,
+  };
   const handlers: ContractHandlers = {
     ...kvHandlers(opened, kvCalls, calls, settings),
-    ...createPipelineService(shards, calls, requestTimeout, () => founding.refusal()),
+    ...createPipelineService(pipelines),
     ...createWatchService(opened, setup, settings.scanPageBytes),
     ...createBackupService(opened, calls, settings),
     ...createFeedService(opened, calls, requestTimeout),
@@ -62,5 +69,5 @@ export function createCallPath(setup: HandlerSetup): CallPath {
     ...createMonitoringService(opened, adminCalls),
     ...access.service(adminCalls),
   };
-  return { settings, ports, handlers, kvCalls, calls, adminCalls, cluster: opened };
+  return { settings, ports, handlers, kvCalls, calls, adminCalls, cluster: opened, pipelines };
 }

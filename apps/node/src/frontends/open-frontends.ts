@@ -61,7 +61,7 @@ export async function openFrontends(setup: FrontendSetup): Promise<Frontends> {
     hello: (request) => setup.hello(request, started(self)),
   });
   const extra = extension && { schema: extension.schema, methods: extension.methods(path) };
-  const grpcDeps = { uploads, windows, tls, extra };
+  const grpcDeps = { uploads, windows, tls, extra, ports: setup.ports, pipelines: path.pipelines };
   const server = await listenGrpc(settings.grpcAddr, path.handlers, health, settings, grpcDeps);
   let api: ApiPort | undefined;
   let webConsole: WebConsole | undefined;

@@ -17,6 +17,8 @@ const EXTRA_PER_STORE = 4;
 const PER_PEER = 8;
 /** Stores close idle files when descriptors run out, so clients get at least this share. */
 const MIN_CLIENT_SHARE = 1 / 4;
+/** Connections that clients can do without are kept only below this share of the safe number. */
+const OPTIONAL_SHARE = 1 / 2;
 /** How long the limit is reused. `prlimit` can change it. */
 const LIMIT_MS = 1000;
 /** How often the descriptors are counted while more than the safe number of connections are open. */
@@ -50,6 +52,8 @@ export class ClientConnections {
   readonly #reservations = new Set<Reservation>();
   /** Oldest first. */
   readonly #sockets = new Set<Socket>();
+  /** The connections that clients can do without, and what ends each gracefully. Oldest first. */
+  readonly #optional = new Map<Socket, () => void>();
   #openFileLimit = Number.POSITIVE_INFINITY;
   /** This many connections fit even if every store has all its files open. */
   #safeConnections = Number.POSITIVE_INFINITY;
@@ -103,7 +107,25 @@ export class ClientConnections {
   /** Counts an open connection until it closes. */
   count(socket: Socket): void {
     this.#sockets.add(socket);
-    socket.once("close", () => this.#sockets.delete(socket));
+    socket.once("close", () => {
+      this.#sockets.delete(socket);
+      this.#optional.delete(socket);
+    });
+    const [oldest] = this.isCrowded ? this.#optional : [];
+    if (oldest === undefined) return;
+    const [optional, giveUp] = oldest;
+    this.#optional.delete(optional);
+    giveUp();
+  }
+
+  /** Whether optional connections are unwelcome, since they could take the room of others. */
+  get isCrowded(): boolean {
+    return this.#open > this.#safeConnections * OPTIONAL_SHARE;
+  }
+
+  /** Lets a counted connection give way to a new one when the node is crowded. */
+  markOptional(socket: Socket, giveUp: () => void): void {
+    if (this.#sockets.has(socket)) this.#optional.set(socket, giveUp);
   }
 
   get #open(): number {

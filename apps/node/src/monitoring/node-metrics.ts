@@ -97,6 +97,11 @@ function declareNode(add: Sampler<Watched>): void {
     ({ server }) => server?.connections.open,
   );
   add.one(
+    "titan_direct_connections",
+    "Of those, the direct connections of SDK clients.",
+    ({ server }) => server?.connections.direct,
+  );
+  add.one(
     "titan_connections_accepted_total",
     "Connections that the gRPC port has accepted.",
     ({ server }) => server?.connections.accepted,

@@ -25,7 +25,9 @@ export interface WatchedParts {
   readonly founding?: Pick<Founding, "needsInit">;
   readonly health?: { readonly isServing: boolean };
   readonly freeBytes?: () => Promise<number>;
-  readonly server?: { readonly connections: { readonly open: number; readonly accepted: number } };
+  readonly server?: {
+    readonly connections: Readonly<Record<"open" | "direct" | "accepted", number>>;
+  };
   readonly log?: RaftWal;
   readonly cluster?: Cluster;
   readonly leases?: SnapshotLeases;

@@ -312,7 +312,7 @@ describe("TLS handshakes", () => {
     });
     const [reload] = timers.values();
     const states: Record<string, string> = {};
-    const gate = tls!.gate("h2", (socket, { certificate }) => {
+    const gate = tls!.gate("grpc", (socket, { certificate }) => {
       const name = certificate!.names[0]!;
       kept(socket);
       states[name] = "served";

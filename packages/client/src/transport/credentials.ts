@@ -2,7 +2,12 @@
 
 import "../../static/preload-grpc.cjs";
 import { readFileSync } from "node:fs";
-import { checkServerIdentity, createSecureContext, type SecureContext } from "node:tls";
+import {
+  type ConnectionOptions,
+  checkServerIdentity,
+  createSecureContext,
+  type SecureContext,
+} from "node:tls";
 import {
   existingPart,
   reasonOf,
@@ -67,18 +72,24 @@ export class Credentials {
     else this.#reloadCertificates();
   }
 
-  /** How to open a channel to `host`; undefined without TLS. */
-  channelTo(
+  /** How to open a channel, and a direct connection, to `host`; undefined without TLS. */
+  tlsTo(
     host: string,
-  ): { credentials: ChannelCredentials; options: ChannelOptions } | undefined {
-    if (this.#context === undefined) return undefined;
+  ):
+    | { credentials: ChannelCredentials; options: ChannelOptions; direct: ConnectionOptions }
+    | undefined {
+    const secureContext = this.#context;
+    if (secureContext === undefined) return undefined;
     const { serverName = host, insecureSkipVerify = false } = this.#options.tls ?? {};
+    const servername = serverNameIndication(serverName);
+    const checks = {
+      rejectUnauthorized: !insecureSkipVerify,
+      checkServerIdentity: (_sent, certificate) => checkServerIdentity(serverName, certificate),
+    } satisfies ConnectionOptions;
     return {
-      credentials: ChannelCredentials.createFromSecureContext(this.#context, {
-        rejectUnauthorized: !insecureSkipVerify,
-        checkServerIdentity: (_sent, certificate) => checkServerIdentity(serverName, certificate),
-      }),
-      options: { "grpc.ssl_target_name_override": serverNameIndication(serverName) },
+      credentials: ChannelCredentials.createFromSecureContext(secureContext, checks),
+      options: { "grpc.ssl_target_name_override": servername },
+      direct: { ...checks, secureContext, servername },
     };
   }
 

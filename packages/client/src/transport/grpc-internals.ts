@@ -109,6 +109,11 @@ export class ProcessHold {
   }
 }
 
+/** The IP address to which a ready channel is connected, among those of its host. */
+export function remoteAddressOf(channel: Channel): string | undefined {
+  return sessionsOf(channel).find(({ destroyed }) => !destroyed)?.socket?.remoteAddress;
+}
+
 function sessionsOf(channel: Channel): ClientHttp2Session[] {
   return subchannelsOf(channel).flatMap(({ transport }) => transport?.session ?? []);
 }

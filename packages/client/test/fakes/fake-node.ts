@@ -16,6 +16,7 @@ import { errorDetailsServerMiddleware } from "nice-grpc-error-details";
 import type { UnaryCalls } from "../../src/gen/unary-calls.js";
 import { type Connection, RpcFailure } from "../../src/index.js";
 import { createTestServer } from "../../src/testing/index.js";
+import { CARRIER, DirectPort } from "./fake-direct.js";
 import { pipelineOf } from "./fake-pipeline.js";
 import { titanError } from "./titan-error.js";
 
@@ -59,6 +60,7 @@ export class FakeNode {
     server: ReturnType<typeof createServer>,
     memory: Connection,
     readonly port: number,
+    readonly direct: DirectPort | undefined,
   ) {
     this.#memory = memory;
     this.#server = server;
@@ -69,7 +71,7 @@ export class FakeNode {
   }
 
   /** @param pipelines false to act as a server without the pipeline service */
-  static async start(port = 0, pipelines = true): Promise<FakeNode> {
+  static async start(port = 0, pipelines = true, carrier = CARRIER): Promise<FakeNode> {
     const { ports, endpoint: address } = createTestServer({
       clock: "stopped",
       shards: 1,
@@ -84,19 +86,25 @@ export class FakeNode {
     };
     const kv = kvService(self);
     server.add(KvServiceDefinition, kv);
-    if (pipelines) server.add(PipelineServiceDefinition, { pipeline: pipelineOf(kv, self) });
+    const pipeline = pipelineOf(kv, self);
+    if (pipelines) server.add(PipelineServiceDefinition, { pipeline });
     server.add(ClusterServiceDefinition, clusterService(self));
-    node = new FakeNode(server, memory, await server.listen(`127.0.0.1:${port}`));
+    const direct = carrier === "direct" ? new DirectPort() : undefined;
+    const grpcPort = await server.listen(`127.0.0.1:${direct ? 0 : port}`);
+    const publicPort = (await direct?.listen(port, grpcPort, pipeline)) ?? grpcPort;
+    node = new FakeNode(server, memory, publicPort, direct);
     return node;
   }
 
   /** Cuts every connection and stops listening. */
   kill(): void {
+    this.direct?.kill();
     this.#server.forceShutdown();
   }
 
   /** Shuts down gracefully: finishes the running calls, and accepts no new ones. */
   async stop(): Promise<void> {
+    this.direct?.stop();
     await this.#server.shutdown();
   }
 

@@ -1,4 +1,5 @@
 /** The pipeline service of a fake node, implemented with its unary handlers. */
+import { OFFER_HEADER } from "@titan/platform/direct-frames";
 import {
   ERROR_DOMAIN,
   type KvServiceImplementation,
@@ -8,6 +9,7 @@ import {
 } from "@titan/proto";
 import { type CallContext, ServerError, Status } from "nice-grpc";
 import { RichServerError } from "nice-grpc-error-details";
+import { DIRECT_PEER, OFFER, PROBE_KEY } from "./fake-direct.js";
 import { titanError } from "./titan-error.js";
 
 export interface PipelineNode {
@@ -16,6 +18,8 @@ export interface PipelineNode {
   /** Aborting it makes the pipelines announce a shutdown and refuse later calls. */
   readonly stopping: AbortController;
   readonly answersTooLarge: boolean;
+  /** Set if the node offers direct connections. */
+  readonly direct: object | undefined;
 }
 
 /** Creates a pipeline handler that passes each call to `kv`. */
@@ -24,6 +28,8 @@ export function pipelineOf(kv: KvServiceImplementation, self: () => PipelineNode
     requests: AsyncIterable<PipelineRequest>,
     context: CallContext,
   ): AsyncGenerator<PipelineResponse> {
+    const isDirect = context.peer === DIRECT_PEER;
+    if (self().direct && !isDirect) context.header.set(OFFER_HEADER, OFFER);
     const answers: PipelineAnswer[] = [];
     const { signal: stopping } = self().stopping;
     const state = { running: 0, isReadToEnd: false, hasSaidStopping: false, failure: undefined };
@@ -31,6 +37,11 @@ export function pipelineOf(kv: KvServiceImplementation, self: () => PipelineNode
     const wakeUp = (): void => wake();
     for (const signal of [context.signal, stopping]) signal.addEventListener("abort", wakeUp);
     const serve = async (call: PipelineRequest["calls"][number]): Promise<void> => {
+      if (isProbe(call)) {
+        const answer = { $case: "get", value: { found: isDirect } } as const;
+        answers.push(PipelineAnswer.fromPartial({ id: call.id, answer }));
+        return wake();
+      }
       // Scans go to their streams, where the node's hooks apply.
       if (call.firstPage !== undefined || self().answersTooLarge) {
         answers.push(
@@ -55,7 +66,7 @@ export function pipelineOf(kv: KvServiceImplementation, self: () => PipelineNode
     };
     const read = async (): Promise<void> => {
       for await (const { calls } of requests) {
-        self().frames.push(calls.length);
+        if (!calls.every(isProbe)) self().frames.push(calls.length);
         for (const call of calls) void serve(call);
       }
       state.isReadToEnd = true;
@@ -80,6 +91,10 @@ export function pipelineOf(kv: KvServiceImplementation, self: () => PipelineNode
       for (const signal of [context.signal, stopping]) signal.removeEventListener("abort", wakeUp);
     }
   };
+}
+
+function isProbe({ call }: PipelineRequest["calls"][number]): boolean {
+  return call?.$case === "get" && Buffer.from(call.value.key).toString() === PROBE_KEY;
 }
 
 /** Converts the error of a unary handler into a pipeline's failure answer. */

@@ -11,6 +11,7 @@ import {
   TitanClient,
 } from "../../src/index.js";
 import type { ClientPorts } from "../../src/model/ports.js";
+import { CARRIER, directTransport } from "./fake-direct.js";
 import { FakeNode } from "./fake-node.js";
 
 /** Retries without long waits. */
@@ -48,7 +49,9 @@ export function clientOf(
   ports: Partial<ClientPorts> = {},
 ) {
   const patience = ports.clock === undefined ? LONG_TIMEOUT : {};
-  const client = new TitanClient({ endpoints, retry: FAST, ...patience, ...options }, ports);
+  const all = { endpoints, retry: FAST, ...patience, ...options };
+  const carrier = CARRIER === "direct" ? { transport: directTransport(all) } : {};
+  const client = new TitanClient(all, { ...carrier, ...ports });
   afterTest(() => client.close());
   return client;
 }

@@ -17,9 +17,15 @@ import { currentProcess } from "./world.js";
 export const connectivityState = { IDLE: 0, CONNECTING: 1, READY: 2, TRANSIENT_FAILURE: 3 };
 const { IDLE, CONNECTING, READY, TRANSIENT_FAILURE } = connectivityState;
 
+interface Call {
+  readonly inbox: Inbox;
+  readonly options: CallOptions;
+  finish(ending: Ending): void;
+}
+
 class Channel {
   readonly #endpoint: Endpoint;
-  readonly #calls = new Map<number, { inbox: Inbox; finish(ending: Ending): void }>();
+  readonly #calls = new Map<number, Call>();
   readonly #watchers: (() => void)[] = [];
   readonly close: () => void;
   #state = CONNECTING;
@@ -29,7 +35,10 @@ class Channel {
     const owner = currentProcess();
     const [host = "", port] = address.split(":");
     this.#endpoint = owner.machine.world.network.connect(owner, host, Number(port));
-    this.#endpoint.onOpen = () => this.#become(READY);
+    this.#endpoint.onOpen = () => {
+      this.#endpoint.send({ type: "preface" });
+      this.#become(READY);
+    };
     const onEnd = (): void => {
       this.#become(this.#state === CONNECTING ? TRANSIENT_FAILURE : IDLE);
       const ending = { code: Status.UNAVAILABLE, details: "Connection dropped" };
@@ -67,7 +76,7 @@ class Channel {
       this.#endpoint.send({ type: "cancel", id });
       inbox.abort();
     };
-    this.#calls.set(id, { inbox, finish });
+    this.#calls.set(id, { inbox, options, finish });
     signal?.addEventListener("abort", cancel);
     this.#endpoint.send({ type: "open", id, path, metadata: Metadata(metadata) });
     if (method.requestStream) void this.#stream(id, method, request as AsyncIterable<unknown>);
@@ -91,6 +100,7 @@ class Channel {
   #take(frame: Frame): void {
     if (frame.type === "go-away") this.#become(IDLE);
     else if (frame.type === "message") this.#calls.get(frame.id)?.inbox.push(frame.bytes);
+    else if (frame.type === "header") this.#calls.get(frame.id)?.options.onHeader?.(frame.metadata);
     else if (frame.type === "status") this.#calls.get(frame.id)?.finish(frame.ending);
   }
 

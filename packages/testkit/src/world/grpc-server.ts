@@ -16,6 +16,7 @@ import {
   type Service,
 } from "./grpc-wire.js";
 import type { Endpoint } from "./network.js";
+import type { Socket } from "./sockets.js";
 import { currentProcess } from "./world.js";
 
 type Handler = (request: unknown, context: object) => unknown;
@@ -122,7 +123,9 @@ class BaseCall {
   }
 }
 
-class Server {
+/** It is the server of both libraries. */
+export class Server {
+  readonly commonServerOptions = {};
   readonly #process = currentProcess();
   readonly #options: ServerOptions;
   readonly #routes = new Map<string, readonly [Method, Handler]>();
@@ -141,10 +144,22 @@ class Server {
     }
   }
 
-  async listen(address: string): Promise<number> {
+  listen(address: string): Promise<number> {
+    return new Promise((resolve) => this.bindAsync(address, undefined, (_, port) => resolve(port)));
+  }
+
+  bindAsync(
+    address: string,
+    _credentials: unknown,
+    onBound: (error: null, port: number) => void,
+  ): void {
     this.#port = Number(address.split(":")[1]);
     this.#process.listeners.set(this.#port, (endpoint) => this.#accept(endpoint));
-    return this.#port;
+    onBound(null, this.#port);
+  }
+
+  createConnectionInjector(): { injectConnection(socket: Socket): void } {
+    return { injectConnection: (socket) => socket.handOver((endpoint) => this.#accept(endpoint)) };
   }
 
   shutdown(): Promise<void> {
@@ -201,12 +216,20 @@ class Server {
     for (const intercept of this.#options.interceptors ?? []) {
       call = intercept({ ...method, path }, call);
     }
-    serve(call, method, handle, opening.metadata);
+    serve(call, method, handle, opening.metadata, (metadata) =>
+      endpoint.send({ type: "header", id, metadata }),
+    );
   }
 }
 
 /** Runs the handler of a call that has passed the interceptors, as nice-grpc does. */
-function serve(call: Call, method: Method, handle: Handler, metadata: Metadata): void {
+function serve(
+  call: Call,
+  method: Method,
+  handle: Handler,
+  metadata: Metadata,
+  sendHeader: (header: Metadata) => void,
+): void {
   const inbox = new Inbox();
   const requests = inbox.read();
   const cancelled = new AbortController();
@@ -214,13 +237,17 @@ function serve(call: Call, method: Method, handle: Handler, metadata: Metadata):
   let isAnswered = false;
   const answer = async (): Promise<void> => {
     const trailer = Metadata();
+    let header = Metadata();
     let ending = { code: Status.OK, details: "" };
     try {
       const request: unknown = method.requestStream ? requests : (await requests.next()).value;
-      const result = handle(request, { metadata, trailer, signal, peer: call.getPeer() });
+      const result = handle(request, { metadata, header, trailer, signal, peer: call.getPeer() });
       const responses = method.responseStream ? (result as AsyncIterable<unknown>) : [await result];
       for await (const response of responses) {
         signal.throwIfAborted();
+        // An empty header is left out, and none is sent twice.
+        if ([...header].length > 0) sendHeader(header);
+        header = Metadata();
         call.sendMessage(response, () => undefined);
       }
     } catch (error) {

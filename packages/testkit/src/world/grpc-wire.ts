@@ -36,9 +36,10 @@ export type Frame =
       readonly metadata: Metadata;
     }
   | { readonly type: "message"; readonly id: number; readonly bytes: Uint8Array }
+  | { readonly type: "header"; readonly id: number; readonly metadata: Metadata }
   | { readonly type: "half-close" | "cancel"; readonly id: number }
   | { readonly type: "status"; readonly id: number; readonly ending: Ending }
-  | { readonly type: "go-away" | "ping" | "pong" };
+  | { readonly type: "preface" | "go-away" | "ping" | "pong" };
 
 export interface KeepaliveOptions {
   readonly "grpc.keepalive_time_ms"?: number;

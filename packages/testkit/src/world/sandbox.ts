@@ -15,7 +15,7 @@ import {
 } from "node:zlib";
 import { ClientError, Metadata, ServerError, Status } from "nice-grpc-common";
 import { ChannelCredentials, connectivityState, grpcClient } from "./grpc-client.js";
-import { grpcServer } from "./grpc-server.js";
+import { grpcServer, Server } from "./grpc-server.js";
 import { net } from "./sockets.js";
 import { currentProcess, currentWorld } from "./world.js";
 
@@ -92,7 +92,13 @@ const STAND_INS: Readonly<Record<string, object>> = {
   },
   diagnostics_channel: { subscribe: ignore, unsubscribe: ignore },
   "nice-grpc": { ...grpcClient, ...grpcServer, ClientError, Metadata, ServerError, Status },
-  "@grpc/grpc-js": { ChannelCredentials, connectivityState, status: Status },
+  "@grpc/grpc-js": {
+    ChannelCredentials,
+    connectivityState,
+    Server,
+    ServerCredentials: ChannelCredentials,
+    status: Status,
+  },
 };
 
 function trip(name: string): never {

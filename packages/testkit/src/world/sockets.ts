@@ -9,10 +9,12 @@ interface Address {
   readonly port: number;
 }
 
-class Socket extends EventEmitter {
+export class Socket extends EventEmitter {
   readonly remoteAddress: string;
   readonly remotePort: number;
   readonly writableLength = 0;
+  bytesRead = 0;
+  connecting: boolean;
   closed = false;
   destroyed = false;
   readonly #endpoint: Endpoint;
@@ -26,18 +28,20 @@ class Socket extends EventEmitter {
     this.remoteAddress = endpoint.remoteHost;
     this.remotePort = endpoint.remotePort;
     const take = (chunk?: Buffer): void => {
+      // The frames of gRPC are objects.
+      if (chunk !== undefined) this.bytesRead += chunk.length ?? 1;
       this.#unread.push(chunk);
       this.#flow();
     };
-    let isConnecting = endpoint.peer === undefined;
+    this.connecting = endpoint.peer === undefined;
     endpoint.onOpen = () => {
-      isConnecting = false;
+      this.connecting = false;
       this.emit("connect");
     };
     endpoint.onMessage = take;
     endpoint.onClose = () => {
       const code = endpoint.peer === undefined ? "ECONNREFUSED" : "ECONNRESET";
-      if (isConnecting) this.emit("error", systemError(code));
+      if (this.connecting) this.emit("error", systemError(code));
       take();
     };
   }
@@ -73,6 +77,37 @@ class Socket extends EventEmitter {
     if (this.#unread.length > 0) process.nextTick(() => this.#flow());
   }
 
+  read(): Buffer | undefined {
+    return this.#unread.shift();
+  }
+
+  unshift(chunk: Buffer): void {
+    this.#unread.unshift(chunk);
+  }
+
+  /** Gives the connection, with what is unread, to the stand-in for gRPC. Its end closes the socket. */
+  handOver(serve: (endpoint: Endpoint) => void): void {
+    const endpoint = this.#endpoint;
+    const close = endpoint.close.bind(endpoint);
+    endpoint.close = () => {
+      endpoint.close = close;
+      this.destroy();
+    };
+    serve(endpoint);
+    for (const message of this.#unread.splice(0)) {
+      if (message === undefined) endpoint.onClose?.();
+      else endpoint.onMessage?.(message as never);
+    }
+  }
+
+  setNoDelay(): this {
+    return this;
+  }
+
+  ref(): void {}
+
+  unref(): void {}
+
   cork(): void {}
 
   uncork(): void {}
@@ -91,10 +126,10 @@ class Server extends EventEmitter {
   #address: AddressInfo | null = null;
   #sockets = 0;
 
-  listen({ host, port }: Address, onListening: () => void): void {
+  listen({ host, port }: Address, onListening?: () => void): this {
     if (this.#process.listeners.has(port)) {
       process.nextTick(() => this.emit("error", systemError("EADDRINUSE")));
-      return;
+      return this;
     }
     this.#address = { address: host, port, family: "IPv4" };
     this.#process.listeners.set(port, (endpoint) => {
@@ -105,18 +140,21 @@ class Server extends EventEmitter {
       });
       this.emit("connection", socket);
     });
-    this.#process.post(onListening);
+    if (onListening !== undefined) this.once("listening", onListening);
+    this.#process.post(() => this.emit("listening"));
+    return this;
   }
 
   address(): AddressInfo | null {
     return this.#address;
   }
 
-  close(onClosed: () => void): void {
+  close(onClosed?: () => void): this {
     if (this.#address !== null) this.#process.listeners.delete(this.#address.port);
     this.#address = null;
-    this.once("close", onClosed);
+    if (onClosed !== undefined) this.once("close", onClosed);
     this.#endIfDrained();
+    return this;
   }
 
   #endIfDrained(): void {

@@ -49,6 +49,7 @@ const MAY_NOT_JOIN: Denial = {
 
 export class CheckedCaller implements Caller {
   readonly address: string;
+  readonly origin: Caller["origin"];
   readonly metadata: Caller["metadata"];
   readonly #authorizer: Authorizer;
   #tokenHash: string | undefined;
@@ -59,6 +60,7 @@ export class CheckedCaller implements Caller {
 
   constructor(authorizer: Authorizer, context: RequestContext) {
     this.address = context.peer;
+    this.origin = context.origin;
     this.metadata = context.metadata;
     this.#authorizer = authorizer;
   }

@@ -48,9 +48,9 @@ const BUSY = { requestShare: 0.5, byteShare: 0.25, maxBytes: 12 * 1024 * 1024 };
 /** Unary requests queue for memory at this share of the bytes, so mainly pipelines exceed it. */
 const NEARLY_FULL_SHARE = 0.75;
 
-/** A client is a user or, without access control, a connection. */
-export function clientOf(caller: Pick<Caller, "user" | "address">): string {
-  return caller.user ?? caller.address;
+/** A client is a user or, without access control, a connection together with its direct one. */
+export function clientOf(caller: Pick<Caller, "user" | "origin" | "address">): string {
+  return caller.user ?? caller.origin ?? caller.address;
 }
 
 export class Admission {

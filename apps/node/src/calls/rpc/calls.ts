@@ -35,6 +35,8 @@ export type MethodName = keyof Methods;
 export interface RequestContext {
   /** `HOST:PORT` of the client's end of the connection. */
   readonly peer: string;
+  /** For a direct connection, the `peer` of the gRPC connection to which it belongs. */
+  readonly origin?: string | undefined;
   readonly metadata: { get(name: "authorization" | "traceparent"): string | undefined };
 }
 
@@ -72,6 +74,7 @@ const UNSENT_BYTES = 2 * SMALL_BYTES;
 /** The client of one call. All calls in a pipeline share one. */
 export interface Caller {
   readonly address: string;
+  readonly origin?: RequestContext["origin"];
   readonly metadata: RequestContext["metadata"];
   /** Known once {@link Caller.authorize} has run. Undefined without valid credentials. */
   readonly user: string | undefined;
@@ -327,7 +330,12 @@ export class Calls {
     return Object.assign(duplex.bind(this), { rules });
   }
 
-  #openStream(context: StreamContext): PipelineOutput {
+  /** Begins a pipeline on a connection of its own. `outlet` releases its memory in the end. */
+  openPipeline(context: RequestContext, outlet: StreamOutlet): PipelineOutput & { caller: Caller } {
+    return { ...this.#openStream({ peer: context.peer, outlet }), caller: this.#callerOf(context) };
+  }
+
+  #openStream(context: Pick<StreamContext, "peer" | "outlet">): PipelineOutput {
     const memory = this.reserve(context.peer);
     const outlet = memory && context.outlet;
     if (memory !== undefined) outlet?.beginStream(memory);

@@ -5,7 +5,7 @@
  *
  * An *outlet* tracks the response bytes that a client has not yet read (`outlet.ts`).
  */
-import type { Http2Stream } from "node:http2";
+import { constants, type Http2Stream } from "node:http2";
 import { type Metadata, ServerInterceptingCall, status } from "@grpc/grpc-js";
 import { isError, type ReceiveWindows } from "@titan/platform";
 import type { CallBatch } from "../../calls/rpc/call-batch.js";
@@ -71,7 +71,7 @@ export class GrpcCall extends ServerInterceptingCall implements Listener, UnaryC
   #upload: Upload | undefined;
   #streamOutlet: Outlet | undefined;
   /** Whether a stream has passed on a request, which may be applied by now. */
-  mayHaveServed = false;
+  #mayHaveServed = false;
 
   constructor(
     deps: GrpcCallDeps,
@@ -153,10 +153,20 @@ export class GrpcCall extends ServerInterceptingCall implements Listener, UnaryC
   }
 
   onData(hasCompleted: boolean): void {
-    this.mayHaveServed ||= hasCompleted && this.#isRequestStream;
+    this.#mayHaveServed ||= hasCompleted && this.#isRequestStream;
     if (this.#upload === undefined && this.#internals.missingBytes === 0) return;
     this.#upload ??= new Upload(this.#deps.bounds, this, this.#internals, this.#isRequestStream);
     this.#upload.onData(hasCompleted);
+  }
+
+  abortUpload(): void {
+    const { stream } = this.#internals;
+    this.#internals.discard();
+    // Earlier calls of a pipeline may have been applied, so its status must claim no outcome.
+    if (stream.headersSent || this.#mayHaveServed) return stream.close(constants.NGHTTP2_CANCEL);
+    this.sendStatus(this.#deps.bounds.noMemory);
+    // Close the stream, or the client would still send the rest of the request.
+    setImmediate(() => stream.close());
   }
 
   onOwnStatus(sent: SentStatus): SentStatus | undefined {
@@ -169,7 +179,7 @@ export class GrpcCall extends ServerInterceptingCall implements Listener, UnaryC
       return SERVER_FAILED;
     }
     // Its refusal of an oversized request has no error details, so substitute ours.
-    return this.#deps.bounds.tooLarge[this.mayHaveServed ? "unknown" : "not-applied"];
+    return this.#deps.bounds.tooLarge[this.#mayHaveServed ? "unknown" : "not-applied"];
   }
 
   async #answer(handle: Unary<unknown, unknown>): Promise<void> {

@@ -4,6 +4,7 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { isIP, type Socket } from "node:net";
 import { type ServerInterceptor, setLogger } from "@grpc/grpc-js";
 import { type ReceiveWindows, reasonOf } from "@titan/platform";
+import { OFFER_HEADER } from "@titan/platform/direct-frames";
 import { adaptKeepalive } from "@titan/platform/grpc-keepalive";
 import { HealthDefinition, type Methods, SERVICES } from "@titan/proto";
 import { type CallContext, createServer, type Server } from "nice-grpc";
@@ -18,14 +19,17 @@ import type { MemoryBudget } from "../../model/memory-budget.js";
 import { NodeError } from "../../model/node-error.js";
 import { hostOf, splitAddress } from "../../model/settings/host-port.js";
 import { maxMessageBytes, type Settings } from "../../model/settings/settings.js";
+import type { StorePorts } from "../../model/store-ports.js";
 import type { NodeTls } from "../../security/tls/node-tls.js";
+import { DirectConnections } from "./direct-connections.js";
 import { addExtraServices } from "./extra-routes.js";
 import { GrpcCall, type GrpcCallDeps, OUTLET_HEADER, type Route } from "./grpc-call.js";
+import { GrpcPort } from "./grpc-port.js";
 import { toServerError } from "./grpc-status.js";
 import type { HealthState } from "./health-service.js";
-import { checkInternals, startOnPort, unwrapBindError } from "./internals.js";
+import { checkInternals } from "./internals.js";
+import type { PipelineDeps } from "./pipeline.js";
 import { requestBounds } from "./request-bounds.js";
-import { SecureGrpcPort } from "./secure-grpc-port.js";
 import { SurplusConnections } from "./surplus-connections.js";
 
 type MethodEntry = [MethodName, Methods[MethodName]];
@@ -34,8 +38,8 @@ type StreamHandler = (request: unknown, context: StreamContext) => AsyncIterable
 export interface GrpcServer {
   /** `HOST:PORT` with the actual port. */
   readonly address: string;
-  /** Client connections that are open, and those accepted since the start. */
-  readonly connections: { readonly open: number; readonly accepted: number };
+  /** Client connections that are open, the direct ones among them, and those accepted since the start. */
+  readonly connections: Readonly<Record<"open" | "direct" | "accepted", number>>;
   /**
    * Refuses new connections, and cuts off the calls that are left after `timeoutMs`.
    * @returns whether all calls ended by themselves
@@ -48,6 +52,8 @@ interface ListenDeps {
   readonly windows: ReceiveWindows;
   readonly tls: NodeTls | undefined;
   readonly extra: ExtraServices | undefined;
+  readonly ports: Pick<StorePorts, "clock" | "random">;
+  readonly pipelines: PipelineDeps;
 }
 
 /** A peer that answers no ping in time is gone, and its calls are freed. */
@@ -59,22 +65,26 @@ export async function listenGrpc(
   handlers: ContractHandlers,
   health: HealthState,
   settings: Settings,
-  { uploads, windows, tls, extra }: ListenDeps,
+  { uploads, windows, tls, extra, ports, pipelines }: ListenDeps,
 ): Promise<GrpcServer> {
   checkInternals();
   const messageBytes = maxMessageBytes(settings);
-  const secure = tls && new SecureGrpcPort(tls);
+  const bounds = await requestBounds(uploads, settings.requestTimeout, messageBytes);
+  const keepalive = { idleMs: KEEPALIVE_INTERVAL_MS, timeoutMs: KEEPALIVE_TIMEOUT_MS };
+  const directDeps = { ...ports, pipelines, bounds, messageBytes, keepalive };
+  const direct = new DirectConnections(directDeps, clientConnections);
+  const grpcPort = new GrpcPort(tls, direct, ports.clock);
   const surplus = new SurplusConnections(clientConnections);
   const routes = new Map<string, Route>();
   const deps: GrpcCallDeps = {
     routes,
-    bounds: await requestBounds(uploads, settings.requestTimeout, messageBytes),
+    bounds,
     windows,
     keepAlive: ({ session }) =>
       session && adaptKeepalive(session, { timeoutMs: KEEPALIVE_TIMEOUT_MS }),
     batch: new CallBatch(),
     outlets: new Map(),
-    refusalOf: (path, peer) => secure?.refusalOf(path, peer) ?? surplus.refusalOf(path, peer),
+    refusalOf: (path, peer) => grpcPort.refusalOf(path, peer) ?? surplus.refusalOf(path, peer),
   };
   const intercept: ServerInterceptor = (method, call) => new GrpcCall(deps, method, call);
   const server = createServer({
@@ -95,19 +105,20 @@ export async function listenGrpc(
       routes.set(`/${service.fullName}/${definition.name}`, { method, handle });
       methods[method] = { ...definition, requestType: refusingMalformed(definition.requestType) };
       // nice-grpc wants a handler for unary methods too, although `GrpcCall` answers those.
-      streams[method] = handle ?? streamHandler(method, handlers[method] as StreamHandler, deps);
+      streams[method] =
+        handle ?? streamHandler(method, handlers[method] as StreamHandler, deps, direct);
     }
     server.add({ ...service, methods } as never, streams as never);
   }
   server.add(HealthDefinition, health.service());
   addExtraServices(server, routes, extra);
-  const sockets = new ServerSockets(address, surplus);
+  const sockets = new ServerSockets(address, surplus, direct);
   let port: number;
   try {
-    port = await (secure?.listen(server, address) ?? startOnPort(server, address));
+    port = await grpcPort.listen(server, address);
   } catch (error) {
     sockets.destroy();
-    await secure?.close();
+    await grpcPort.close();
     throw cannotListen(address, error);
   }
   sockets.port = port;
@@ -115,7 +126,7 @@ export async function listenGrpc(
     address: `${address.slice(0, address.lastIndexOf(":"))}:${port}`,
     connections: sockets,
     close: async (timeoutMs) => {
-      const isDrained = await stop(server, secure, timeoutMs);
+      const isDrained = await stop(server, grpcPort, timeoutMs);
       sockets.destroy();
       return isDrained;
     },
@@ -123,21 +134,17 @@ export async function listenGrpc(
 }
 
 function cannotListen(address: string, cause: unknown): NodeError {
-  const why = unwrapBindError(reasonOf(cause));
+  const why = reasonOf(cause);
   const advice = why.includes("EADDRINUSE")
     ? "another server is using the address: stop it, or choose another address with --grpc-addr"
     : "choose an address of this machine with --grpc-addr";
   return new NodeError("NODE_ADDRESS", `cannot listen on ${address}: ${why}; ${advice}`, { cause });
 }
 
-async function stop(
-  server: Server,
-  secure: SecureGrpcPort | undefined,
-  timeoutMs: number,
-): Promise<boolean> {
+async function stop(server: Server, port: GrpcPort, timeoutMs: number): Promise<boolean> {
   const timeout = Promise.withResolvers<false>();
   const timer = setTimeout(() => timeout.resolve(false), timeoutMs);
-  const drained = Promise.all([secure?.close(), server.shutdown()]);
+  const drained = Promise.all([port.close(), server.shutdown()]);
   const isDrained = await Promise.race([drained.then(() => true as const), timeout.promise]);
   clearTimeout(timer);
   if (!isDrained) server.forceShutdown();
@@ -159,9 +166,16 @@ function refusingMalformed(requestType: { decode(bytes: Uint8Array): unknown }):
   return { ...requestType, decode };
 }
 
-function streamHandler(method: MethodName, handle: StreamHandler, { outlets }: GrpcCallDeps) {
+function streamHandler(
+  method: MethodName,
+  handle: StreamHandler,
+  { outlets }: GrpcCallDeps,
+  direct: DirectConnections,
+) {
   return async function* stream(request: unknown, context: CallContext) {
     const outlet = outlets.get(context.metadata.get(OUTLET_HEADER) ?? "");
+    const offer = method === "pipeline" ? direct.offerTo(context.peer) : undefined;
+    if (offer !== undefined) context.header.set(OFFER_HEADER, offer);
     try {
       yield* handle(request, { ...context, method, outlet });
     } catch (error) {
@@ -192,12 +206,14 @@ class ServerSockets {
   accepted = 0;
   readonly #sockets = new Set<Socket>();
   readonly #surplus: SurplusConnections;
+  readonly #direct: DirectConnections;
   readonly #host: string | undefined;
   /** The server's port. If the operating system chooses the port, this is set after listening. */
   port: number;
 
   /** It must be made before the server listens, so that it sees every connection. */
-  constructor(address: string, surplus: SurplusConnections) {
+  constructor(address: string, surplus: SurplusConnections, direct: DirectConnections) {
+    this.#direct = direct;
     this.#surplus = surplus;
     const plain = hostOf(address);
     // A name may stand for several addresses.
@@ -208,6 +224,10 @@ class ServerSockets {
 
   get open(): number {
     return this.#sockets.size;
+  }
+
+  get direct(): number {
+    return this.#direct.size;
   }
 
   /** Destroys all connections and stops tracking new ones. It is idempotent. */

@@ -7,7 +7,7 @@ import { createChannel, createClient, createServer } from "nice-grpc";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { hasQueuedWrites } from "../../model/node-internals.js";
 import { HealthState } from "./health-service.js";
-import { CallInternals, checkInternals, startWithoutPort, unwrapBindError } from "./internals.js";
+import { CallInternals, checkInternals, startWithoutPort } from "./internals.js";
 
 async function listen(server: ReturnType<typeof createTcpServer>): Promise<number> {
   await once(server.listen(0, "127.0.0.1"), "listening");
@@ -61,12 +61,4 @@ test("a server without a port serves the connections that it is handed", async (
   const channel = createChannel(`127.0.0.1:${port}`);
   onTestFinished(() => (channel.close(), server.forceShutdown()));
   expect(await createClient(HealthDefinition, channel).check({})).toHaveProperty("status");
-});
-
-test("the operating system's message is extracted from a bind error", async () => {
-  const address = `127.0.0.1:${await listen(createTcpServer())}`;
-  const message = await createServer()
-    .listen(address)
-    .then(String, (error: Error) => error.message);
-  expect(unwrapBindError(message)).toMatch(/^listen EADDRINUSE/);
 });

@@ -101,37 +101,11 @@ export function checkInternals(): void {
 }
 
 /**
- * Calls `server.listen`, in which `bind` stands in for the `bindAsync` of the grpc-js server.
+ * Starts the gRPC server without binding a port, so that the caller can inject connections.
  *
- * nice-grpc creates that server in `listen`, binds it at once and never exposes it. So `bindAsync`
+ * nice-grpc creates the grpc-js server in `listen`, binds it at once and never exposes it. So `bindAsync`
  * is replaced for that one synchronous step, which also sets the window of the server's streams.
  * grpc-js has an option for that only on clients.
- */
-function listenThrough(
-  server: NiceServer,
-  address: string,
-  bind: Server["bindAsync"],
-): Promise<number> {
-  // eslint-disable-next-line typescript/unbound-method -- it is only put back
-  const { bindAsync } = Server.prototype;
-  Server.prototype.bindAsync = function (this: Server, ...args) {
-    const options = Reflect.get(this, "commonServerOptions") as ServerOptions;
-    options.settings = { ...options.settings, initialWindowSize: HTTP2_WINDOW_BYTES };
-    bind.apply(this, args);
-  };
-  const started = server.listen(address);
-  Server.prototype.bindAsync = bindAsync;
-  return started;
-}
-
-/** Starts the gRPC server without TLS. @returns its port */
-export function startOnPort(server: NiceServer, address: string): Promise<number> {
-  // eslint-disable-next-line typescript/unbound-method -- it is applied to the server
-  return listenThrough(server, address, Server.prototype.bindAsync);
-}
-
-/**
- * Starts the gRPC server without binding a port, so that the caller can inject TLS connections.
  *
  * If `bindAsync` ever fails to be replaced, the invalid address makes the start fail rather than
  * serve plaintext. The certificate providers of grpc-js are no alternative: they cannot serve
@@ -139,18 +113,16 @@ export function startOnPort(server: NiceServer, address: string): Promise<number
  */
 export async function startWithoutPort(server: NiceServer): Promise<() => ConnectionInjector> {
   const servers: Server[] = [];
-  await listenThrough(
-    server,
-    "ipv4:none",
-    function (this: Server, _address, _credentials, onBound) {
-      servers.push(this);
-      onBound(null, 0);
-    },
-  );
+  // eslint-disable-next-line typescript/unbound-method -- it is only put back
+  const { bindAsync } = Server.prototype;
+  Server.prototype.bindAsync = function (this: Server, _address, _credentials, onBound) {
+    const options = Reflect.get(this, "commonServerOptions") as ServerOptions;
+    options.settings = { ...options.settings, initialWindowSize: HTTP2_WINDOW_BYTES };
+    servers.push(this);
+    onBound(null, 0);
+  };
+  const started = server.listen("ipv4:none");
+  Server.prototype.bindAsync = bindAsync;
+  await started;
   return () => (servers[0] as Server).createConnectionInjector(ServerCredentials.createInsecure());
-}
-
-/** Extracts the system's error from grpc-js's message "No address added … errors: [listen …]". */
-export function unwrapBindError(message: string): string {
-  return /errors: \[(.+)\]$/.exec(message)?.[1] ?? message;
 }

@@ -37,7 +37,9 @@ function rig(
   } as unknown as Router;
   const snapshotCalls = {} as SnapshotCalls;
   const current = () => (state.isOpen ? { kvCalls, snapshotCalls, router } : undefined);
-  const service = createPipelineService(current, unrestrictedCalls(admission), 1_000, starting);
+  const calls = unrestrictedCalls(admission);
+  const deps = { current, calls, requestTimeoutMs: 1_000, refusal: starting };
+  const service = createPipelineService(deps);
   const client = new AbortController();
   const requests: unknown[] = [];
   let isEnded = false;
@@ -57,8 +59,8 @@ function rig(
   const context = { ...CLIENT, method: "pipeline", signal: client.signal } as const;
   const responses = service.pipeline(sent(), context);
   const frames = responses[Symbol.asyncIterator]() as Frames;
-  const send = (...calls: Partial<PipelineCall>[]): void => {
-    requests.push({ calls });
+  const send = (...asked: Partial<PipelineCall>[]): void => {
+    requests.push({ calls: asked });
     wake();
   };
   const end = (): void => {

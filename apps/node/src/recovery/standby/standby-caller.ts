@@ -27,6 +27,7 @@ export function guardingStandby(
 
 class StandbyCaller implements Caller {
   readonly address: string;
+  readonly origin: Caller["origin"];
   readonly metadata: Caller["metadata"];
   readonly supervise: Caller["supervise"];
   readonly audit: Caller["audit"];
@@ -35,6 +36,7 @@ class StandbyCaller implements Caller {
 
   constructor(caller: Caller, parts: () => ReadParts | undefined) {
     this.address = caller.address;
+    this.origin = caller.origin;
     this.metadata = caller.metadata;
     this.supervise = caller.supervise.bind(caller);
     this.audit = caller.audit.bind(caller);

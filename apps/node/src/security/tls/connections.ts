@@ -9,6 +9,7 @@ import {
   TLSSocket,
 } from "node:tls";
 import type { Clock } from "@titan/platform";
+import { DIRECT_PROTOCOL } from "@titan/platform/direct-frames";
 import { allowPartialTrustChain } from "../../model/node-internals.js";
 import type { TlsSettings } from "../../model/settings/tls-settings.js";
 import { type ClientCertificate, identify, nodeProblem } from "./certificates.js";
@@ -73,6 +74,7 @@ export function checkConnection(socket: Socket, settings: TlsSettings): Connecti
 const HANDSHAKE_RECORD = 0x16;
 /** For ports that offer several protocols, in order of preference. */
 const PROTOCOL_LISTS: Readonly<Record<string, string[]>> = {
+  grpc: [DIRECT_PROTOCOL, "h2"],
   "http/1.1": ["http/1.1", "http/1.0"],
   "any-http": ["h2", "http/1.1", "http/1.0"],
 };

@@ -218,11 +218,11 @@ export class NodeTls {
    *   check
    */
   gate(
-    alpn: "h2" | "http/1.1" | "any-http",
+    alpn: "grpc" | "http/1.1" | "any-http",
     serve: (socket: Socket, verdict: ConnectionVerdict) => (() => void) | undefined,
   ): { readonly accept: (raw: Socket) => void; readonly close: () => void } {
     // Nodes call the gRPC port too, so it asks for a certificate under every policy.
-    const requestCert = alpn === "h2" || this.#settings.tlsClientAuth !== "NoClientCert";
+    const requestCert = alpn === "grpc" || this.#settings.tlsClientAuth !== "NoClientCert";
     const handshakes = this.#handshakesFor(alpn, requestCert);
     const connections = new NewConnections(this.#deps.clock);
     const accept = (raw: Socket): void => {
