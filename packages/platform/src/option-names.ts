@@ -3,6 +3,8 @@
  * misspelled never expires, and a range whose bounds are misspelled covers the whole store.
  */
 
+import { isOptionRecord, wrongType } from "./portable-checks.js";
+
 /** Lists the names of `Options`; the compiler checks that none is missing. */
 export type OptionNames<Options> = Readonly<Record<keyof Options, true>>;
 
@@ -40,14 +42,13 @@ const SYNONYMS: readonly (readonly string[])[] = [
 
 /**
  * @param call as its user writes it, such as `put()`
- * @throws TypeError that names the option, and the one that is meant
+ * @throws TypeError that names the option and the one that is meant, or what was given in place of options
  */
 export function checkOptions(given: unknown, known: object, call: string): void {
   if (given === undefined || given === null) return;
-  const kind = kindOf(given);
-  if (kind !== "object") {
-    const example = "prefix" in known ? ", such as { prefix }" : "";
-    throw new TypeError(`the options of ${call} must be an object${example}, not a ${kind}`);
+  if (given.constructor !== Object && !isOptionRecord(given)) {
+    const example = "prefix" in known ? "prefix" : Object.keys(known)[0];
+    throw wrongType(`the options of ${call}`, `an object such as { ${example} }`, given);
   }
   for (const name in given) {
     if (name in known || (given as Record<string, unknown>)[name] === undefined) continue;
@@ -62,15 +63,6 @@ export function checkOptions(given: unknown, known: object, call: string): void 
  */
 export function refuseUnknownNames(given: object | undefined, known: object, call: string): void {
   for (const name in given) if (!(name in known)) throw unknownOption(name, known, call);
-}
-
-/**
- * Like `typeof`, but also recognizes a `RegExp` or a `Date`, which users sometimes pass in place of
- * options.
- */
-function kindOf(given: unknown): string {
-  if (typeof given !== "object" || given?.constructor === Object) return typeof given;
-  return /^\[object (RegExp|Date)\]$/.exec(Object.prototype.toString.call(given))?.[1] ?? "object";
 }
 
 /**

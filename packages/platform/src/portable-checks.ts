@@ -22,6 +22,16 @@ export function kindOf(value: unknown): string {
   return Object.prototype.toString.call(value).slice("[object ".length, -1);
 }
 
+/**
+ * Whether `value` holds named options. A list, a promise or a built-in such as a `Date` has its contents
+ * elsewhere than in fields, so it would pass for no options at all. Classes and other realms are fine.
+ */
+export function isOptionRecord(value: unknown): value is Record<string, unknown> {
+  if (typeof value !== "object" || value === null) return false;
+  if (Symbol.iterator in value || Symbol.asyncIterator in value || "then" in value) return false;
+  return kindOf(value) === "Object" || Object.keys(value).length > 0;
+}
+
 export function wrongType(
   name: string,
   wanted: string,

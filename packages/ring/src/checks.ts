@@ -2,7 +2,7 @@
 
 import {
   isBytes,
-  isRecord,
+  isOptionRecord,
   refuseUnknownOptions,
   wrongType,
 } from "@titan/platform/portable-checks";
@@ -29,7 +29,7 @@ export function checkCount(name: string, value: number, most: number): void {
 }
 
 export function checkOptions(options: object, known: readonly string[], call: string): void {
-  if (!isRecord(options) || "then" in options) {
+  if (!isOptionRecord(options)) {
     throw wrongType(`the options of ${call}`, `an object with ${known.join(", ")}`, options);
   }
   refuseUnknownOptions(options, known, call);

@@ -1,6 +1,7 @@
 /** The options that the Level adapter adds to those of abstract-level. */
 import { refuseUnsetBounds } from "@titan/kv-common";
 import { misnamedOptionCheck, unsupportedOptionCheck } from "@titan/platform";
+import { isOptionRecord } from "@titan/platform/portable-checks";
 import type {
   AbstractBatchDelOperation,
   AbstractBatchOptions,
@@ -170,9 +171,9 @@ const assertNoOtherSelection = unsupportedOptionCheck("clear()", {
  */
 export function checkClearOptions(options: unknown): void {
   if (options === undefined) return;
-  if (Object.prototype.toString.call(options) !== "[object Object]")
+  if (!isOptionRecord(options))
     throw new TypeError("the options of clear() must be an object, such as { gte, lt }");
-  const given = options as Record<string, unknown>;
+  const given = options;
   refuseUnsetBounds(given, "clear()");
   assertNoMisnamedRange(given);
   assertNoOtherSelection(given);
