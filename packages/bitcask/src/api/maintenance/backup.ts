@@ -1,12 +1,16 @@
-/** Streams a backup of a store, and verifies each record as it is read. */
+/**
+ * Streams a backup of a store: its files without the values that are overwritten, deleted or expired.
+ * Their sequence numbers have gaps, so each is marked as a merge's output, and sealed.
+ */
 
 import type { Store } from "../../engine/store.js";
-import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../../files/format/data-file-header.js";
+import {
+  DATA_HEADER_BYTES,
+  decodeDataFileHeader,
+  encodeDataFileHeader,
+} from "../../files/format/data-file-header.js";
 import type { Manifest } from "../../files/format/manifest.js";
-import { createRecordHeader } from "../../files/format/record-format.js";
-import { FileWindow } from "../../files/record-scanner.js";
 import { bytesOf } from "../../model/bytes.js";
-import { corruption } from "../../model/errors.js";
 import type { StoreTime } from "../../model/time/store-time.js";
 import {
   type BackupExtras,
@@ -22,6 +26,7 @@ import {
   MAX_PAYLOAD_BYTES,
 } from "./backup-format.js";
 import { type FrozenFile, freezeFiles } from "./frozen-files.js";
+import { LiveRecords } from "./live-records.js";
 
 /** The extras must fit in the last frame. This allows expiry corrections for about 7,000 clock jumps. */
 const MAX_EXTRAS_BYTES = MAX_PAYLOAD_BYTES - 1024;
@@ -34,7 +39,10 @@ const MAX_EXTRAS_BYTES = MAX_PAYLOAD_BYTES - 1024;
  */
 export async function* streamBackup(store: Store): AsyncGenerator<Uint8Array, void, undefined> {
   store.assertReadable();
-  using frozen = await freezeFiles(store);
+  using stack = new DisposableStack();
+  let live!: LiveRecords;
+  const onFrozen = () => void (live = stack.use(new LiveRecords(store)));
+  using frozen = await freezeFiles(store, { onFrozen });
   const { manifest, files } = frozen;
   const extras = extrasOf(manifest);
   if (JSON.stringify(extras ?? {}).length > MAX_EXTRAS_BYTES) {
@@ -50,18 +58,27 @@ export async function* streamBackup(store: Store): AsyncGenerator<Uint8Array, vo
     crc = bytes.readUInt32LE(FRAME_HEADER_BYTES - 4);
     return bytesOf(bytes);
   };
+  const total = { fileCount: 0, bytes: 0 };
   for (const file of files) {
-    const { id, keptTombstoneBytes } = file.file;
-    const about = { id, isSealed: file.isSealed, bytes: file.bytes, keptTombstoneBytes };
+    const fileHeader = await mergedHeader(store, file);
+    const records = await live.find(file);
+    // The last file stays even if it is empty, since its header names the encryption key.
+    if (records.bytes === 0 && file !== files.at(-1)) continue;
+    const bytes = DATA_HEADER_BYTES + records.bytes;
+    total.fileCount += 1;
+    total.bytes += bytes;
+    const about = { id: file.file.id, isSealed: true, bytes, keptTombstoneBytes: 0 };
     yield frame(FILE_FRAME, encodeBackupFile(about));
-    for await (const chunk of checkedBytes(store, file)) {
-      store.assertReadable();
-      yield frame(DATA_FRAME, chunk);
+    yield frame(DATA_FRAME, fileHeader);
+    for await (const piece of live.copy(file, records)) {
+      for (let at = 0; at < piece.length; at += MAX_PAYLOAD_BYTES) {
+        store.assertReadable();
+        yield frame(DATA_FRAME, piece.subarray(at, at + MAX_PAYLOAD_BYTES));
+      }
     }
   }
   const { nextSequence, nextFileId, timeFloorMs } = manifest;
-  const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
-  const end = { fileCount: files.length, bytes, nextSequence, nextFileId, timeFloorMs, extras };
+  const end = { ...total, nextSequence, nextFileId, timeFloorMs, extras };
   yield frame(END_FRAME, encodeBackupEnd(end));
 }
 
@@ -82,40 +99,10 @@ function extrasOf({ time, expiryCorrections = [], index }: Manifest): BackupExtr
   return isAll ? undefined : { ...(time && { time }), expiryCorrections, index };
 }
 
-/**
- * The bytes of a file in pieces, each valid until the next is asked for. Every record is checked
- * before its first byte is handed out.
- */
-async function* checkedBytes(
-  store: Store,
-  { file, bytes }: FrozenFile,
-): AsyncGenerator<Buffer, void, undefined> {
-  // Each chunk is read separately. Keeping the file open for the whole stream would make `close`
-  // wait for a consumer that has gone away.
-  const handle = store.files.readerOf(file);
-  const chunk = Buffer.allocUnsafe(MAX_PAYLOAD_BYTES);
-  let used = await handle.read(chunk.subarray(0, DATA_HEADER_BYTES), 0);
-  decodeDataFileHeader(chunk.subarray(0, used), file.path);
-  const window = new FileWindow({ handle, path: file.path }, bytes);
-  const header = createRecordHeader();
-  for (let position = DATA_HEADER_BYTES; position < bytes; position += header.recordSize) {
-    const shown = window.showRecord(position, header, file.salt);
-    const at = typeof shown === "object" ? await shown : shown;
-    if (typeof at === "string") {
-      const message = `${file.path} is damaged at offset ${position}: ${at}`;
-      throw corruption(`${message}; a damaged store cannot be backed up`, file.path, position);
-    }
-    let record = window.buffer.subarray(at, at + header.recordSize);
-    if (used + record.length > chunk.length) {
-      yield chunk.subarray(0, used);
-      used = 0;
-      store.assertReadable();
-    }
-    for (; record.length > chunk.length; record = record.subarray(chunk.length)) {
-      yield record.subarray(0, chunk.length);
-      store.assertReadable();
-    }
-    used += record.copy(chunk, used);
-  }
-  yield chunk.subarray(0, used);
+async function mergedHeader(store: Store, { file }: FrozenFile): Promise<Buffer> {
+  store.assertReadable();
+  const bytes = Buffer.allocUnsafe(DATA_HEADER_BYTES);
+  const count = await store.files.readerOf(file).read(bytes, 0);
+  const header = decodeDataFileHeader(bytes.subarray(0, count), file.path);
+  return encodeDataFileHeader({ ...header, isMerged: true }, file.cipher);
 }

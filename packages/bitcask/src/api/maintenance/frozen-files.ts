@@ -30,7 +30,7 @@ export interface FrozenFiles {
 interface FreezeOptions {
   /** Whether the copy includes a disk index, rather than rebuilding it. */
   readonly keepsRuns?: boolean;
-  /** Runs first, while writes wait. Only a store that takes writes calls it and `onFrozen`. */
+  /** Runs first, while writes wait. Only a store that takes writes calls it. */
   readonly prepare?: () => Promise<void>;
   /** Called synchronously at the moment of freezing. */
   readonly onFrozen?: () => void;
@@ -45,6 +45,7 @@ export function freezeFiles(store: Store, options: FreezeOptions = {}): Promise<
     // this store did.
     const known = current.time === undefined ? current : withTime(current, time);
     const nextSequence = log.upcomingSequence;
+    options.onFrozen?.();
     return Promise.resolve(freeze(files, files.list(), { ...known, nextSequence }));
   }
   return store.queue.exclusively(async () => {
