@@ -17,7 +17,7 @@ import { mapList } from "../calls/map-list.js";
 import { utf8ToBytes } from "../values/values.js";
 import { Clears } from "./clears.js";
 import { ManagedKeys } from "./managed-keys.js";
-import { MAX_WATCHED_KEYS, WatchedKeys } from "./watched-keys.js";
+import { WatchedKeys } from "./watched-keys.js";
 
 export interface CallSettings {
   /** Seconds that the value lives; 0 is no expiry, as with unstorage's other drivers. */
@@ -69,7 +69,6 @@ export interface DriverMethods {
 export type WatchCallback = (event: "update" | "remove", key: string) => unknown;
 
 const WARNING = "TitanUnstorageWarning";
-const MISSED_REMOVALS = `an unstorage watch of more than ${MAX_WATCHED_KEYS} keys fell behind, and may have missed removals`;
 
 const assertNoneIgnored = unsupportedOptionCheck(
   "setItem()",
@@ -311,7 +310,6 @@ async function watchKeys(
         if (signal.aborted || kind === "closed") return;
         if (kind === "compacted") {
           known.beginListing();
-          if (known.isPartial) process.emitWarning(MISSED_REMOVALS, WARNING);
           continue;
         }
         process.emitWarning(
@@ -333,12 +331,7 @@ async function noteStoredKeys(
   known: WatchedKeys,
 ): Promise<void> {
   const byteKeys = store.view({ keys: "bytes" });
-  let count = 0;
   for await (const bytes of continuingScan<Uint8Array>((gt) => byteKeys.keys({ prefix, gt }))) {
-    if (++count > MAX_WATCHED_KEYS) {
-      known.isPartial = true;
-      return;
-    }
     const key = Buffer.from(bytes).toString();
     if (isUtf8(bytes) && !(await isManaged(key))) known.add(key);
   }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { MAX_WATCHED_KEYS, WatchedKeys } from "./watched-keys.js";
+import { WatchedKeys } from "./watched-keys.js";
 
 test("an interrupted listing loses no removal", () => {
   const keys = new WatchedKeys();
@@ -12,12 +12,10 @@ test("an interrupted listing loses no removal", () => {
   expect([...keys.endListing()]).toEqual([]);
 });
 
-test("a key beyond the limit is not kept, and makes the set partial", () => {
+test("the removal of any of many keys is reported", () => {
   const keys = new WatchedKeys();
-  for (let at = 0; at < MAX_WATCHED_KEYS; at++) keys.add(`${at}`);
-  keys.add("0");
-  expect(keys.isPartial).toBe(false);
-  keys.add("further");
+  for (let at = 0; at <= 150_000; at++) keys.add(`${at}`);
   keys.beginListing();
-  expect([keys.isPartial, [...keys.endListing()].length]).toEqual([true, MAX_WATCHED_KEYS]);
+  for (let at = 0; at < 150_000; at++) keys.add(`${at}`);
+  expect([...keys.endListing()]).toEqual(["150000"]);
 });
