@@ -6,21 +6,34 @@ import type { Timing } from "./cron.js";
 
 /** This leaves room for a list of all values in every field. */
 const MAX_LENGTH = 1_000;
-const FIELD_NAMES = ["second", "minute", "hour", "day", "month", "weekday"];
+/** Of the second, minute, hour, day, month and weekday. */
 const LAST_VALUES = [59, 59, 23, 31, 12, 6];
 const NICKNAME = /^@(yearly|annually|monthly|weekly|daily|midnight|hourly)$/i;
 const FIELDS_ADVICE =
   'must have five or six fields, as in "30 2 * * *": minute, hour, day, month and weekday, optionally after seconds';
 
-/** @throws RangeError */
-export function checkTiming({ cron, timeZone }: Timing): void {
+/** Offsets, and the abbreviations that runtimes know, which all have three letters. */
+const NO_REGION = /^([^a-z]|[a-z]{3}$)/i;
+const SHORT_ZONE_NAMES = /^(UTC|UCT|GMT|PRC|ROC|ROK)$/i;
+/** A step from one value on, as in "0/15". */
+const OPEN_STEP = /(?<=^|,)(\d+|[a-z]{3})\/(\d+)/gi;
+
+/** Returns the timing as it is stored. @throws RangeError */
+export function acceptTiming({ cron, timeZone }: Timing): Timing {
   // Runtimes take many abbreviations for a zone on another continent, and differ about offsets.
-  if (!/^(UTC|GMT)$|\//i.test(timeZone)) throw wrongZone(timeZone);
+  if (NO_REGION.test(timeZone) && !SHORT_ZONE_NAMES.test(timeZone)) throw wrongZone(timeZone);
   if (cron.length > MAX_LENGTH) {
     throw new RangeError(`cron must have at most ${MAX_LENGTH} characters, not ${cron.length}`);
   }
   const problem = problemOf(cron.trim());
   if (problem !== undefined) throw wrongExpression(cron, problem);
+  return { cron: withClosedSteps(cron), timeZone };
+}
+
+/** Croner needs the end of each range, so "0/15" is stored as "0-59/15". */
+function withClosedSteps(cron: string): string {
+  let at = LAST_VALUES.length - cron.trim().split(/\s+/).length;
+  return cron.replace(/\S+/g, (field) => field.replace(OPEN_STEP, `$1-${LAST_VALUES[at++]}/$2`));
 }
 
 export function wrongZone(timeZone: string): RangeError {
@@ -61,10 +74,8 @@ function problemOf(cron: string): string | undefined {
   if (restrictsBoth && hasWildcardStep && !weekday.startsWith("+")) {
     return 'has a step of "*" in one of the day and the weekday, so that crontab needs both to match, and others either; for both, put "+" before the weekday, and for either, write a range such as "1-31/2"';
   }
-  for (const [at, field] of fields.entries()) {
-    const [, start, step] = /(?:^|,)(\d+)\/(\d+)/.exec(field) ?? [];
-    if (start === undefined) continue;
-    return `has a step without a range in its ${FIELD_NAMES[at]}; write "${start}-${LAST_VALUES[at]}/${step}"`;
-  }
-  return undefined;
+  const [openStep] = weekday.replace("+", "").matchAll(OPEN_STEP);
+  if (openStep === undefined) return undefined;
+  const [, start, step] = openStep;
+  return `has a step without a range in its weekday, and dialects differ on whether a week ends with Sunday; write "${start}-6/${step}" or "${start}-7/${step}"`;
 }

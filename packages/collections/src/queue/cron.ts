@@ -55,7 +55,7 @@ export async function parseTiming({ cron, timeZone }: Timing): Promise<NextAfter
   } catch (error) {
     throw wrongExpression(cron, describeSyntaxError(error));
   }
-  const { isFixedTime } = new library.CronPattern(cron, undefined, RULES);
+  const isFixedTime = await hasFixedTimes({ cron, timeZone });
   const nextLocal: NextAfter = (localMs) =>
     localTimes.nextRun(new Date(localMs))?.getTime() ?? Infinity;
   return (timeMs) => {
@@ -63,6 +63,16 @@ export async function parseTiming({ cron, timeZone }: Timing): Promise<NextAfter
     if (nextMs === undefined) throw wrongExpression(cron, "never occurs");
     return nextMs;
   };
+}
+
+/** The local time at `timeMs` by this runtime's rules, expressed as if the zone were UTC. */
+export function localTimeOf({ timeZone }: Timing, timeMs: number): number {
+  return timeMs + (TimeZone.named(timeZone)?.offsetMs(timeMs) ?? 0);
+}
+
+/** Whether the expression names times of day, each of which occurs once however clocks change. */
+export async function hasFixedTimes({ cron }: Timing): Promise<boolean> {
+  return new (await loadCroner()).CronPattern(cron, undefined, RULES).isFixedTime;
 }
 
 /**

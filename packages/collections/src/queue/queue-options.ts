@@ -12,7 +12,7 @@ import type {
   WorkOptions,
 } from "./api.js";
 import type { Timing } from "./cron.js";
-import { checkTiming } from "./cron-rules.js";
+import { acceptTiming } from "./cron-rules.js";
 import type { QueueContext } from "./queue-context.js";
 
 /** No name contains `~` or `#`, so the keys of one queue never begin with the prefix of another. */
@@ -127,8 +127,7 @@ export function toTiming(options: ScheduleOptions | undefined): Timing {
   if (typeof timeZone !== "string") {
     throw wrongType("timeZone", 'a string such as "Europe/Berlin"', timeZone);
   }
-  checkTiming({ cron, timeZone });
-  return { cron, timeZone };
+  return acceptTiming({ cron, timeZone });
 }
 
 export function toWorkOptions(options: WorkOptions | undefined): WorkOptions {

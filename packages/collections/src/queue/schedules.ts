@@ -11,7 +11,7 @@
 import { attempt } from "@titan/kv-common";
 import { CollectionError } from "../model/errors.js";
 import type { ListOptions, Schedule } from "./api.js";
-import { type NextAfter, parseTiming, type Timing } from "./cron.js";
+import { hasFixedTimes, localTimeOf, type NextAfter, parseTiming, type Timing } from "./cron.js";
 import { type KeyUse, keyInUse, waitingId } from "./keyed-jobs.js";
 import type { ByteTransaction, QueueContext } from "./queue-context.js";
 import { toBytes, toText } from "./queue-keys.js";
@@ -35,6 +35,11 @@ interface StoredSchedule extends Definition {
   /** What the clock showed when `nextMs` was computed. */
   readonly plannedAtMs: number;
   readonly served: Served;
+  /**
+   * `nextMs`, and its local time by the zone's rules in the runtime that computed it. UTC needs none.
+   * Earlier releases leave this as it is when they move `nextMs`.
+   */
+  readonly local?: readonly [nextMs: number, localMs: number] | undefined;
 }
 
 /** The length of a range in JSON. A record has room for all of them, so it never outgrows a limit. */
@@ -108,9 +113,18 @@ export async function fireTimer(
   const nextAfter = await parseTiming(old);
   const nowMs = Math.floor(clock.wallMs());
   tx.put(keys.newOccurrenceKey(timeMs), toBytes(old.json));
-  const served = withOccurrence(old.served, nextAfter, timeMs);
-  const nextMs = firstUnserved(served, nextAfter, nowMs);
+  let served = withOccurrence(old.served, nextAfter, timeMs);
+  const ownMs = await byOwnRules(old);
+  if (ownMs > timeMs) served = withOccurrence(served, nextAfter, ownMs);
+  const nextMs = firstUnserved(served, nextAfter, ownMs > timeMs ? Math.max(nowMs, ownMs) : nowMs);
   writePlan(context, tx, key, old, { ...old, nextMs, plannedAtMs: nowMs, served });
+}
+
+/** Runtimes differ in their time zone data, so this one may have the planned local time yet to come. */
+async function byOwnRules(schedule: StoredSchedule): Promise<number> {
+  const { nextMs, local } = schedule;
+  if (local?.[0] !== nextMs || !(await hasFixedTimes(schedule))) return nextMs;
+  return nextMs + local[1] - localTimeOf(schedule, nextMs);
 }
 
 /** Sets a timer again, if it was set when the clock was ahead. */
@@ -173,7 +187,17 @@ function writePlan(
   }
   tx.put(keys.timerKey(schedule.nextMs, key), EMPTY);
   tx.put(keys.planKey(schedule.plannedAtMs, key), EMPTY);
-  tx.put(keys.scheduleKey(key), encode(schedule));
+  tx.put(keys.scheduleKey(key), encode({ ...schedule, local: localOf(old, schedule) }));
+}
+
+function localOf(
+  old: StoredSchedule | undefined,
+  schedule: StoredSchedule,
+): StoredSchedule["local"] {
+  const { nextMs, timeZone } = schedule;
+  if (timeZone === "UTC") return undefined;
+  const isSamePlan = old?.local?.[0] === nextMs && old.timeZone === timeZone;
+  return isSamePlan ? old.local : [nextMs, localTimeOf(schedule, nextMs)];
 }
 
 function encode({ json, ...header }: StoredSchedule): Uint8Array {

@@ -1,9 +1,10 @@
 /** Schedules, on a manual clock. */
 import assert from "node:assert/strict";
 import { Cron } from "croner";
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { parseTiming } from "../../src/queue/cron.js";
 import { openQueue } from "../../src/queue/index.js";
+import { TimeZone } from "../../src/queue/time-zone.js";
 import {
   all,
   gate,
@@ -233,11 +234,11 @@ test.each([
   [{ cron: "0 12 ? * 6L" }, "Quartz"],
   [{ cron: "0 0 */2 * MON" }, "crontab"],
   [{ cron: "0 0 1-7 * */7" }, "crontab"],
-  [{ cron: "0/5 * * * *" }, 'write "0-59/5"'],
+  [{ cron: "0 0 * * 1/2" }, 'write "1-6/2" or "1-7/2"'],
   [{ cron: "0 0 30 2 *" }, "never occurs"],
   [{ cron: "* * 2 * 3 0#L", timeZone: "Europe/Berlin" }, "never occurs"],
   [{ cron: `${"1,".repeat(500)}1 * * * *` }, "at most 1000"],
-  ...["Europe/Berln", "", "BST", "EST", "+02:00"].map(
+  ...["Europe/Berln", "", "BST", "EST", "ist", "CEST", "+02:00", "-0500"].map(
     (timeZone) => [{ ...HOURLY, timeZone }, "timeZone must be"] as [object, string],
   ),
   [{ ...HOURLY, timezone: "UTC" }, "timezone"],
@@ -476,3 +477,39 @@ test("keys and schedules are stored as documented", async () => {
     ["timer#000000003600000#s", ""],
   ]);
 });
+
+test.each([
+  [{ cron: "0/15 * * * *" }, "0-59/15 * * * *", "01-01T00:45"],
+  [{ cron: "0 1,7/20 2/6 * * *" }, "0 1,7-59/20 2-23/6 * * *", "01-01T02:01"],
+  [{ cron: "0 0 5/10 FEB/3 *" }, "0 0 5-31/10 FEB-12/3 *", "02-05T00:00"],
+  [{ cron: "0 9 * * *", timeZone: "Japan" }, "0 9 * * *", "01-02T00:00"],
+  [{ cron: "0 9 * * *", timeZone: "Singapore" }, "0 9 * * *", "01-01T01:00"],
+])("%j has one meaning, and is stored as earlier releases read it", async (timing, cron, next) => {
+  const { queue, nextAt } = await setUp();
+  await queue.schedule("s", "job", timing);
+  expect([await all(queue.schedules()), await nextAt()]).toMatchObject([[{ cron }], next]);
+});
+
+test.each([
+  ["0 9 * * *", 1, ["01-01T08:00"], "01-02T09:00"],
+  ["0 9 * * *", -1, ["01-01T10:00"], "01-02T09:00"],
+  ["0 9,11 * * *", 1, ["01-01T08:00", "01-01T11:00"], "01-02T09:00"],
+  [
+    "0 * * * *",
+    1,
+    range(12).map((at) => `01-01T${`${at + 1}`.padStart(2, "0")}:00`),
+    "01-01T13:00",
+  ],
+])(
+  "%s repeats no time of day if its planner's zone was %i h off",
+  async (cron, hours, times, next) => {
+    const { queue, advance, nextAt } = await setUp();
+    const otherRules = vi.spyOn(TimeZone.prototype, "offsetMs").mockReturnValue(hours * HOUR_MS);
+    onTestFinished(() => otherRules.mockRestore());
+    await queue.schedule("s", "job", { cron, timeZone: "Africa/Abidjan" });
+    otherRules.mockRestore();
+    const worker = startWorker(queue);
+    await advance(12 * HOUR_MS, 30 * MINUTE_MS);
+    expect([timesOf(worker), await nextAt()]).toEqual([times, next]);
+  },
+);
