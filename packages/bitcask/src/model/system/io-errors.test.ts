@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { BitcaskError } from "../errors.js";
-import { isShortage, toBitcaskError } from "./io-errors.js";
+import { isShortage, toBitcaskError, writeFailure } from "./io-errors.js";
 
 const failing = (code: string) => Object.assign(new Error("it failed"), { code });
 
@@ -26,4 +26,12 @@ test("only temporary I/O errors are classified as resource shortages", () => {
     true,
   );
   expect([failing("EIO"), new Error("no code"), "text"].some(isShortage)).toBe(false);
+});
+
+test("a denial by the permission model names the model, and asks for no grant to write", () => {
+  const cause = Object.assign(new Error("Use --allow-fs-write"), { code: "ERR_ACCESS_DENIED" });
+  const { code, message } = writeFailure(cause, "lock", "/db");
+  expect(code).toBe("BITCASK_ACCESS_DENIED");
+  expect(message).toContain("--permission disables fdatasync");
+  expect(message).not.toContain("--allow-fs-write");
 });

@@ -7,7 +7,13 @@ import {
   type WriteOutcome,
 } from "../errors.js";
 
-const KNOWN: Readonly<Record<string, { code: BitcaskErrorCode; advice: string }>> = {
+interface KnownError {
+  readonly code: BitcaskErrorCode;
+  readonly reason?: string;
+  readonly advice: string;
+}
+
+const KNOWN: Readonly<Record<string, KnownError>> = {
   ENOSPC: { code: "BITCASK_DISK_FULL", advice: "free some space" },
   EDQUOT: { code: "BITCASK_DISK_FULL", advice: "the disk quota is exceeded" },
   EFBIG: {
@@ -19,6 +25,13 @@ const KNOWN: Readonly<Record<string, { code: BitcaskErrorCode; advice: string }>
   EACCES: { code: "BITCASK_ACCESS_DENIED", advice: "check owner and permissions" },
   EPERM: { code: "BITCASK_ACCESS_DENIED", advice: "check owner and permissions" },
   EROFS: { code: "BITCASK_ACCESS_DENIED", advice: "the file system is mounted read-only" },
+  ERR_ACCESS_DENIED: {
+    code: "BITCASK_ACCESS_DENIED",
+    // Node.js's own message asks for a grant, but none allows a store to write.
+    reason: "Node.js's permission model denies it",
+    advice:
+      "--permission disables fdatasync, so run without it, or open the store with readOnly and --allow-fs-read",
+  },
 };
 
 /** Whether a write that failed with `error` failed for want of space or descriptors. */
@@ -66,7 +79,7 @@ export function toBitcaskError(
 ): BitcaskError {
   if (isBitcaskError(error)) return error;
   const known = KNOWN[posixCode(error) ?? ""];
-  const reason = reasonOf(error);
+  const reason = known?.reason ?? reasonOf(error);
   return new BitcaskError({
     code: known?.code ?? context.otherwise,
     message: `cannot ${context.action} ${context.file}: ${reason}${known ? `; ${known.advice}` : ""}`,
