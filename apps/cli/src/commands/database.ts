@@ -90,7 +90,7 @@ async function openStore(
   const options = { ...LIMITS, encryption, createIfMissing: false, autoMerge: false };
   if (access === "read") {
     const { Bitcask } = await import("@titan/bitcask").catch(explainMissing);
-    return Bitcask.open(directory, { ...options, readOnly: true });
+    return Bitcask.open(directory, { ...options, readOnly: "snapshot" });
   }
   const { openShared } = await import("@titan/bitcask/shared").catch(explainMissing);
   return openShared(directory, { ...options, ...GUEST, lockTimeoutMs: LOCK_TIMEOUT_MS });

@@ -33,6 +33,7 @@ import { rejection, storeClosed, storeReadOnly } from "../model/errors.js";
 import {
   type BatchOperation,
   type BitcaskOptions,
+  checkOptionRecord,
   type MergeOptions,
   type PutOptions,
   type ReadOptions,
@@ -96,7 +97,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   private constructor(directory: string, store: Store, memory?: Memory) {
     const changes = new Changes(
       store,
-      (access) => void (access === "write" ? this.#writable() : this.#sound("not-applied")),
+      (access) => void (access === "write" ? this.#writable() : this.#current("not-applied")),
       () => this.#readable(),
     );
     super(changes, RAW_CODING);
@@ -126,6 +127,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
     options: BitcaskOptions & ViewOptions = {},
   ): Promise<unknown> {
     checkDirectory(directory);
+    checkOptionRecord(options, "open()");
     const { values, keys, ...ofStore } = options;
     const coding = values === undefined && keys === undefined ? undefined : createCoding(options);
     const resolved = resolveOptions(coding === undefined ? options : ofStore);
@@ -362,7 +364,7 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
   }
 
   /**
-   * The whole store as of the first `next()`, as a stream of bytes for {@link restore}: every
+   * The live records as of the first `next()`, as a stream of bytes for {@link restore}: every
    * record is checked, and reads and writes continue. Chunks are of about 1 MiB and the caller may
    * keep them. End the loop, or call `return()`, to let merges remove the files again.
    * @throws BitcaskError `BITCASK_CORRUPT` at the first damaged record and others
@@ -416,7 +418,13 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
 
   #readable(): Store {
     this.#changes.refuseInLiveFunction();
-    return this.#sound();
+    return this.#current();
+  }
+
+  #current(outcome?: "not-applied"): Store {
+    const store = this.#sound(outcome);
+    store.laterWrites?.assertNone();
+    return store;
   }
 
   #sound(outcome?: "not-applied"): Store {

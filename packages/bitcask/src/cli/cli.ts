@@ -68,6 +68,7 @@ function report(error: unknown, ports: CliPorts): ExitCode {
   const known = error instanceof LoadError ? error.cause : error;
   const code = isBitcaskError(known) ? ` (${known.code})` : "";
   ports.writeError(`bitcask: ${escapeControls(message)}${code}\n`);
+  if (isBitcaskError(known) && known.code === "BITCASK_LOSS_REFUSED") return EXIT.damaged;
   return isBitcaskError(known) && known.code === "BITCASK_LOCKED" ? EXIT.locked : EXIT.failed;
 }
 
@@ -100,6 +101,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     const encryption = await readKeys(line.keyFiles, ports);
     const { indexMemory } = line;
     const report = await repair(directoryOf(line), {
+      acceptLoss: line.input.acceptLoss,
       encryption,
       indexMemory,
       ports: forGroup(ports.store),
@@ -316,7 +318,7 @@ async function withStore<T>(
 ): Promise<T> {
   const db = await Bitcask.open(directoryOf(line), {
     ...(await storeOptions(line, ports)),
-    readOnly: access === "read",
+    readOnly: access === "read" && "snapshot",
   }).finally(() => line.index && ports.showStatus?.(""));
   return closeAfter(db, () => work(db));
 }

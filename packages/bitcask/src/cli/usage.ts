@@ -10,6 +10,7 @@ export const HELP: string = `Usage: bitcask <command> <directory> [arguments] [-
   stat DIR                 show key, byte and file statistics
   verify DIR               check all files for damage without changing them
   repair DIR               recover intact records and move damaged files aside
+      --accept-loss        even if records are lost, so that keys may revert or return
   merge DIR                rewrite files with dead bytes or a different encryption key
       --all                rewrite all files
   convert DIR --index MODE move the key index to disk or to memory
@@ -120,7 +121,7 @@ const COMMON = ["json", "help", "key-file", "index-memory"];
 const COMMANDS: Readonly<Record<string, readonly [number, number, readonly string[]]>> = {
   stat: [1, 1, []],
   verify: [1, 1, []],
-  repair: [1, 1, []],
+  repair: [1, 1, ["accept-loss"]],
   merge: [1, 1, ["all"]],
   convert: [1, 1, ["index"]],
   dump: [1, 1, ["prefix", "limit"]],

@@ -15,6 +15,7 @@ import { withCorrection } from "../model/time/time-record.js";
 import { Merger } from "./merge/merge.js";
 import { ImageSaver } from "./open/image-saver.js";
 import type { IndexImageFile } from "./open/index-image-file.js";
+import type { LaterWrites } from "./open/later-writes.js";
 import type { StoreLock } from "./open/lock-file.js";
 import { budgetOf, sharedCacheBudget } from "./read/cache-budget.js";
 import { ReadSlab } from "./read/read-slab.js";
@@ -31,6 +32,8 @@ import { WriteQueue } from "./write/write-queue.js";
 export interface OpenedParts extends StoreParts {
   /** `undefined` if the store is open for reading only. */
   readonly lock: StoreLock | undefined;
+  /** Present with `readOnly: true`. */
+  readonly laterWrites?: LaterWrites | undefined;
   readonly image: IndexImageFile;
   readonly report: OpenReport;
 }
@@ -43,6 +46,7 @@ export class Store {
   readonly files: FileSet;
   readonly health: Health;
   readonly time: StoreTime;
+  readonly laterWrites: LaterWrites | undefined;
   readonly reader: RecordReader;
   readonly scans = new Scans(this);
   readonly scanViews: ScanViews = new ScanViews(this);
@@ -71,6 +75,7 @@ export class Store {
     this.files = files;
     this.health = health;
     this.time = time;
+    this.laterWrites = parts.laterWrites;
     this.#cache = createCache(parts);
     this.reader = new RecordReader(parts, this.#cache, new ReadSlab(options));
     const applier = new WriteApplier(parts, this.feed, this.#cache);

@@ -70,10 +70,10 @@ export async function releaseStore(shared: SharedStore): Promise<void> {
 }
 
 /**
- * Whether two adapters can share a store. A read-only store shows its state at opening, so each
+ * Whether two adapters can share a store. A read-only store has its state at opening, so each
  * adapter opens its own.
  */
 function canShare(a: BitcaskOptions, b: BitcaskOptions): boolean {
   const hasSameParts = a.ports === b.ports && a.indexMemory === b.indexMemory;
-  return a.readOnly !== true && hasSameParts && isDeepStrictEqual(a, b);
+  return !a.readOnly && hasSameParts && isDeepStrictEqual(a, b);
 }

@@ -52,6 +52,10 @@ export type BitcaskErrorCode =
   | "BITCASK_OVERLOADED"
   /** The store was opened for reading only. Nothing happened. */
   | "BITCASK_READ_ONLY"
+  /** Another process has written since the store was opened with `readOnly: true`. Open it again, or with `readOnly: "snapshot"`. */
+  | "BITCASK_OUTDATED"
+  /** A repair would lose records. Nothing was changed; restore a backup, or pass `acceptLoss`. */
+  | "BITCASK_LOSS_REFUSED"
   /** A checkpoint or restore was interrupted. Remove the directory and repeat it. */
   | "BITCASK_INCOMPLETE_COPY"
   /** The target directory contains files other than system files such as `lost+found`. */

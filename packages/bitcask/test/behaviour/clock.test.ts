@@ -287,7 +287,9 @@ test("repair preserves expiry times after a clock jump", async () => {
   const bytes = Buffer.from(fixture.fileSystem.contents(path));
   fixture.fileSystem.flipBit(path, bytes.indexOf("damaged"), 0);
   const { fileSystem, clock } = fixture;
-  expect((await repair(DIRECTORY, { ports: { fileSystem, clock } })).isChanged).toBe(true);
+  expect(
+    (await repair(DIRECTORY, { acceptLoss: true, ports: { fileSystem, clock } })).isChanged,
+  ).toBe(true);
   const again = await fixture.open();
   expect(again.getEntrySync("login")?.expiresAtMs).toBe(clock.wallMs() + HOUR);
   await again.close();

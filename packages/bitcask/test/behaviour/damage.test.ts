@@ -133,7 +133,7 @@ test("a bad sector loses only its own records: merges skip the file, and repair 
   await expect(db.merge({ all: true })).rejects.toMatchObject({ file: FILE });
   await db.put("later", "1");
   await db.close();
-  const report = await repair(DIRECTORY, { ports: { fileSystem } });
+  const report = await repair(DIRECTORY, { acceptLoss: true, ports: { fileSystem } });
   expect(report.isChanged).toBe(true);
   fileSystem.onOperation = undefined;
   const again = await fixture.open();

@@ -347,7 +347,7 @@ describe.each(INDEX_MODES)("maintenance of an encrypted store with a %s index", 
       }
       fixture.fileSystem.flipBit(fixture.path(name), at, 3);
       const ports = { fileSystem: fixture.fileSystem, clock: fixture.clock };
-      const report = await repair(DIRECTORY, { ...ONE, ports });
+      const report = await repair(DIRECTORY, { acceptLoss: true, ...ONE, ports });
       expect(report.isChanged).toBe(true);
       expect(report.found.damages[0]).toMatchObject({ kind: "data", file: fixture.path(name) });
       expect(bytesOnDisk(fixture).includes("secret")).toBe(false);

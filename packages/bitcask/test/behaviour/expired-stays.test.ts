@@ -33,7 +33,7 @@ const MAINTENANCE: Record<string, (db: Bitcask, fixture: StoreFixture) => Promis
       (await fixture.read(name)).indexOf("DAMAGED"),
       0,
     );
-    await repair(DIRECTORY, { ports: portsOf(fixture) });
+    await repair(DIRECTORY, { acceptLoss: true, ports: portsOf(fixture) });
   },
   async restore(db, fixture) {
     const backup = await collect(db.backup());

@@ -95,7 +95,7 @@ test("repair does not restore a deleted file that an NFS client has kept under a
   await fixture.write(".nfs00000000018b4b9f00000001", removed);
   await fixture.fileSystem.unlink(fixture.path("manifest"));
   const { fileSystem } = fixture;
-  await repair(DIRECTORY, { ports: { fileSystem } });
+  await repair(DIRECTORY, { acceptLoss: true, ports: { fileSystem } });
   const again = await fixture.open(SMALL_FILES);
   expect([again.has("deleted"), again.has("kept")]).toEqual([false, true]);
   await again.close();

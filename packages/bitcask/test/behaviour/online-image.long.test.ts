@@ -284,7 +284,10 @@ test("an image that an interrupted repair leaves behind is not used", async () =
     if (at >= 0) await fixture.write(name, bytes.fill(0, at, at + 7));
   }
   const { fileSystem, clock, machine } = fixture;
-  await repair(DIRECTORY, { ports: { fileSystem, clock, processes: machine.start(99) } });
+  await repair(DIRECTORY, {
+    acceptLoss: true,
+    ports: { fileSystem, clock, processes: machine.start(99) },
+  });
   const repaired = await fixture.open({ ...options, readOnly: true });
   await fixture.write(IMAGE, image);
   assert.deepEqual(rowsOf(await fixture.open(options)), rowsOf(repaired));

@@ -55,7 +55,7 @@ test("exactly one of several processes opens a store concurrently, and another c
   expect(new Set(second.map((each) => each.said))).toEqual(new Set(["BITCASK_LOCKED", "open"]));
 
   // Everybody may read meanwhile, and what the dead one was told to be durable is there.
-  const reader = await Bitcask.open(directory, { readOnly: true });
+  const reader = await Bitcask.open(directory, { readOnly: "snapshot" });
   const opened = [...first, ...second].filter((each) => each.said === "open");
   expect(opened.map(({ child }) => reader.has(String(child.pid)))).toEqual([true, true]);
   await reader.close();

@@ -22,7 +22,7 @@ describe.runIf(process.geteuid?.() === 0)("as root, in another user's directory"
     const dataFile = (await readdir(folder)).find((name) => name.endsWith(".data")) ?? "";
     await using file = await open(join(folder, dataFile), "r+");
     await file.write("damage", 1_000);
-    await repair(folder);
+    await repair(folder, { acceptLoss: true });
 
     const names = await readdir(folder, { recursive: true });
     expect(names).toContain("damaged-1");

@@ -192,7 +192,9 @@ describe("the bitcask command", () => {
       ok: false,
       damages: [{ kind: "data", file: path, lost: [{ key: "last" }] }],
     });
-    const repaired = await run(machine, ["repair", DIRECTORY]);
+    const refused = await run(machine, ["repair", DIRECTORY]);
+    expect(refused).toMatchObject({ code: 3, errors: expect.stringContaining("--accept-loss") });
+    const repaired = await run(machine, ["repair", DIRECTORY, "--accept-loss"]);
     expect(repaired.code).toBe(3);
     expect(repaired.output).toContain('a value of "last"');
     expect(repaired.output).toContain("files moved to /data/store/damaged-1");

@@ -41,5 +41,6 @@ test.each(["verify", "repair"])("%s still reports damage in its exit code", asyn
   const { fileSystem } = machine;
   const name = (await fileSystem.list(DIRECTORY)).find((one) => one.endsWith(".data"));
   await fileSystem.unlink(`${DIRECTORY}/${name}`);
-  expect(await runUnread(machine, command, DIRECTORY)).toEqual({ code: 3, errors: "" });
+  const flags = command === "repair" ? ["--accept-loss"] : [];
+  expect(await runUnread(machine, command, DIRECTORY, ...flags)).toEqual({ code: 3, errors: "" });
 });

@@ -125,7 +125,7 @@ test("a read-only store keeps its snapshot while the writer replaces every file"
   const fixture = await filled();
   await using db = await fixture.open(DISK);
   await db.delete(keyOf(5));
-  await using reader = await fixture.open({ readOnly: true, maxOpenFiles: 1 });
+  await using reader = await fixture.open({ readOnly: "snapshot", maxOpenFiles: 1 });
   await fill(db, 2000, "new");
   await db.merge({ all: true });
   expect((await collect(reader.values())).map(text)).toEqual(Array(1999).fill("v"));

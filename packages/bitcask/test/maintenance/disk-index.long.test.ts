@@ -200,7 +200,9 @@ describe("verify and repair", () => {
   ])("find and correct: %s", async (what, harm) => {
     const disk = sample.clone();
     harm(disk);
-    const { found } = await repair(DIRECTORY, { ports: portsOver(disk).ports });
+    // Without its manifest, a merged store may have lost deletions.
+    const acceptLoss = what === "it is missing";
+    const { found } = await repair(DIRECTORY, { acceptLoss, ports: portsOver(disk).ports });
     expect(found.damages).toMatchObject([{ what: expect.stringContaining(what), lost: [] }]);
     expect(await verifyOn(disk)).toMatchObject({ ok: true, index: "sound" });
     expect(await read(disk)).toEqual(expected);
@@ -255,12 +257,12 @@ describe("verify and repair", () => {
     const rest = new Map([...expected].filter(([key]) => key !== "key-15"));
     const images = await crashImages(
       disk,
-      async ({ ports }) => void (await repair(DIRECTORY, { ports })),
+      async ({ ports }) => void (await repair(DIRECTORY, { acceptLoss: true, ports })),
     );
     const stride = process.env["TITAN_THOROUGH"] === "1" ? 1 : 13;
     expect(images.length).toBeGreaterThan(300);
     for (const { image, where } of images.filter((_, at) => at % stride === 0)) {
-      await repair(DIRECTORY, { ports: portsOver(image).ports });
+      await repair(DIRECTORY, { acceptLoss: true, ports: portsOver(image).ports });
       assert.deepEqual(await read(image), rest, where);
       assert.equal(manifestOf(image).index, "disk");
     }

@@ -5,6 +5,7 @@ import { describe, expect, test } from "vitest";
 import { describeRepair } from "../../src/cli/describe.js";
 import { type RepairReport, repair } from "../../src/index.js";
 import type { InternalOptions } from "../../src/model/options.js";
+import type { MemoryFileSystem } from "../../src/testing/index.js";
 import { DIRECTORY, StoreFixture, text } from "../behaviour/store-fixture.js";
 import { portsOver, read, sampleStore } from "./stores.js";
 
@@ -30,7 +31,10 @@ async function repaired(marker: string, options: InternalOptions = {}): Promise<
   await db.close();
   const { fileSystem, clock, machine } = fixture;
   fileSystem.flipBit(fixture.path(FIRST), (await fixture.read(FIRST)).lastIndexOf(marker), 0);
-  return repair(DIRECTORY, { ports: { fileSystem, clock, processes: machine.start(99) } });
+  return repair(DIRECTORY, {
+    acceptLoss: true,
+    ports: { fileSystem, clock, processes: machine.start(99) },
+  });
 }
 
 test.each(["memory", "disk"] as const)(
@@ -62,7 +66,7 @@ test("after a flipped bit or a lost file, every key with a wrong value is named"
       const { ports, fileSystem } = portsOver(original.clone());
       if (offset < 0) await fileSystem.unlink(path);
       else fileSystem.flipBit(path, offset, offset % 8);
-      const { keysInDoubt = [] } = await repair(DIRECTORY, { ports });
+      const { keysInDoubt = [] } = await repair(DIRECTORY, { acceptLoss: true, ports });
       const named = keysInDoubt.map(({ key }) => text(key));
       for (const [key, value] of await read(fileSystem.snapshot())) {
         if (value === before.get(key)) continue;
@@ -100,7 +104,7 @@ async function repairManifest(fixture: StoreFixture, damage: (text: string) => s
   if (damaged === undefined) await fileSystem.unlink(fixture.path("manifest"));
   else await fixture.write("manifest", Buffer.from(damaged));
   const ports = { fileSystem, clock, processes: machine.start(99) };
-  const report = await repair(DIRECTORY, { ports });
+  const report = await repair(DIRECTORY, { acceptLoss: true, ports });
   await using db = await fixture.open();
   return { report, keys: [...db.keysSync()].map(text) };
 }
@@ -176,5 +180,43 @@ describe.each(["memory", "disk"] as const)("a damaged manifest, with a %s index"
     await db.close();
     const { report, keys } = await repairManifest(fixture, () => undefined);
     expect([keys.join(""), doubtsOf(report)]).toEqual(["abcdef", []]);
+  });
+});
+
+describe("without acceptLoss", () => {
+  test.each([
+    ["a damaged record", (disk: MemoryFileSystem, path: string) => disk.flipBit(path, 100, 0)],
+    ["a missing file", (disk: MemoryFileSystem, path: string) => disk.unlink(path)],
+  ])("%s is not repaired, and nothing changes", async (_, damage) => {
+    const { ports, fileSystem } = portsOver(await sampleStore());
+    await damage(fileSystem, fileSystem.paths().find((path) => path.endsWith(".data")) ?? "");
+    const contents = () => fileSystem.paths().map((path) => [path, fileSystem.contents(path)]);
+    const before = contents();
+    await expect(repair(DIRECTORY, { ports })).rejects.toMatchObject({
+      code: "BITCASK_LOSS_REFUSED",
+      message: expect.stringContaining("acceptLoss"),
+    });
+    expect(contents()).toEqual(before);
+  });
+
+  test("nor is a missing active file, whose records the manifest does not count", async () => {
+    const fixture = new StoreFixture();
+    await (await fixture.open()).put("a", "1");
+    fixture.kill();
+    const { fileSystem, clock, machine } = fixture;
+    await fileSystem.unlink(fixture.path(FIRST));
+    const ports = { fileSystem, clock, processes: machine.start(99) };
+    await expect(repair(DIRECTORY, { ports })).rejects.toThrow("would lose records");
+  });
+
+  test.each([".hint", "manifest"])("a damaged %s is repaired, as it has no record", async (end) => {
+    const fixture = new StoreFixture();
+    const db = await fixture.open({ dataFileMaxBytes: 256, autoMerge: false });
+    for (const key of ["a", "b", "c"]) await db.put(key, "x".repeat(150));
+    await db.close();
+    await (await fixture.open({ autoMerge: false })).close();
+    const { fileSystem, clock } = fixture;
+    fileSystem.flipBit(fileSystem.paths().find((path) => path.endsWith(end)) ?? "", 30, 0);
+    expect((await repair(DIRECTORY, { ports: { fileSystem, clock } })).isChanged).toBe(true);
   });
 });

@@ -49,7 +49,7 @@ describe("a store open for reading only", () => {
     const writer = await Bitcask.open(DIRECTORY, { ...SAMPLE_OPTIONS, ports });
     await writer.put("unsynced", "seen all the same", { sync: "never" });
     const expected = await contentsOf(writer);
-    const reader = await Bitcask.open(DIRECTORY, { ports, readOnly: true });
+    const reader = await Bitcask.open(DIRECTORY, { ports, readOnly: "snapshot" });
     expect(await contentsOf(reader)).toEqual(expected);
     for (let n = 0; n < 60; n += 1) await writer.put(`key-${n % 20}`, `later ${"x".repeat(60)}`);
     await writer.delete("last");
@@ -91,7 +91,7 @@ describe("a store open for reading only", () => {
       await yieldToEventLoop();
       let reader: Bitcask;
       try {
-        reader = await Bitcask.open(DIRECTORY, { ports, readOnly: true });
+        reader = await Bitcask.open(DIRECTORY, { ports, readOnly: "snapshot" });
       } catch (error) {
         throw new Error(`round ${rounds}`, { cause: error });
       }

@@ -48,7 +48,7 @@ describe("repair", () => {
     const disk = await sampleStore();
     const { ports, fileSystem } = portsOver(disk);
     const before = fileSystem.paths().map((path) => [path, fileSystem.contents(path)]);
-    const report = await repair(DIRECTORY, { ports });
+    const report = await repair(DIRECTORY, { acceptLoss: true, ports });
     expect(report).toMatchObject({ isChanged: false, movedAside: [], warnings: [] });
     expect(fileSystem.paths().map((path) => [path, fileSystem.contents(path)])).toEqual(before);
   });
@@ -70,7 +70,7 @@ describe("repair", () => {
         const damaged = Buffer.from(fileSystem.contents(path));
         let report: Awaited<ReturnType<typeof repair>>;
         try {
-          report = await repair(DIRECTORY, { ports });
+          report = await repair(DIRECTORY, { acceptLoss: true, ports });
         } catch (error) {
           if (isBitcaskError(error) && error.code === "BITCASK_NEWER_FORMAT") continue;
           throw new Error(where, { cause: error });
@@ -100,7 +100,7 @@ describe("repair", () => {
     const path = dataFiles(disk).find((name) => bytesAt(disk, name).includes("batch-b")) ?? "";
     const { ports, fileSystem } = portsOver(disk);
     fileSystem.flipBit(path, bytesAt(disk, path).indexOf("batch-b"), 0);
-    const report = await repair(DIRECTORY, { ports });
+    const report = await repair(DIRECTORY, { acceptLoss: true, ports });
     expect(report.found.damages.map(({ what }) => what)).toContainEqual(
       expect.stringContaining("batch with a damaged part"),
     );
@@ -114,7 +114,7 @@ describe("repair", () => {
 
   test("recreates a damaged deletion from the hint file", async () => {
     const machine = portsOver((await damagedStore()).disk);
-    await repair(DIRECTORY, { ports: machine.ports });
+    await repair(DIRECTORY, { acceptLoss: true, ports: machine.ports });
     const db = await Bitcask.open(DIRECTORY, { ...SAMPLE_OPTIONS, ports: machine.ports });
     await db.put("victim", "v".repeat(400));
     await db.delete("victim");
@@ -132,7 +132,7 @@ describe("repair", () => {
     expect(holder).toBeDefined();
     const bytes = Buffer.from(fileSystem.contents(holder ?? ""));
     fileSystem.flipBit(holder ?? "", bytes.lastIndexOf("victim"), 0);
-    const report = await repair(DIRECTORY, { ports: machine.ports });
+    const report = await repair(DIRECTORY, { acceptLoss: true, ports: machine.ports });
     expect(report.found.damages[0]?.lost[0]).toMatchObject({ isDeletion: true, source: "hint" });
     expect((await read(fileSystem.snapshot())).has("victim")).toBe(false);
   });
@@ -145,7 +145,7 @@ describe("repair", () => {
     const after = async (change: (fs: MemoryFileSystem) => Promise<void>) => {
       const { fileSystem, ports } = portsOver(disk.clone());
       await change(fileSystem);
-      const report = await repair(DIRECTORY, { ports });
+      const report = await repair(DIRECTORY, { acceptLoss: true, ports });
       expect((await verify(DIRECTORY, { ports })).damages).toEqual([]);
       return { report, contents: await read(fileSystem.snapshot()) };
     };
@@ -187,15 +187,15 @@ describe("repair", () => {
     const { disk, path } = await damagedStore();
     const damaged = bytesAt(disk, path);
     const done = portsOver(disk.clone());
-    await repair(DIRECTORY, { ports: done.ports });
+    await repair(DIRECTORY, { acceptLoss: true, ports: done.ports });
     const expected = await read(done.fileSystem.snapshot());
     expect(expected.size).toBeGreaterThan(10);
     const images = await crashImages(disk, async ({ ports }) => {
-      await repair(DIRECTORY, { ports });
+      await repair(DIRECTORY, { acceptLoss: true, ports });
     });
     for (const { image, where } of images) {
       const { fileSystem, ports } = portsOver(image.clone());
-      await repair(DIRECTORY, { ports });
+      await repair(DIRECTORY, { acceptLoss: true, ports });
       expect(await read(fileSystem.snapshot()), where).toEqual(expected);
       const isKept = fileSystem.paths().some((name) => damaged.equals(fileSystem.contents(name)));
       expect(isKept, where).toBe(true);
@@ -211,17 +211,17 @@ describe("repair", () => {
   test("that fails at any disk operation throws a typed error, and can be repeated", async () => {
     const { disk } = await damagedStore();
     const done = portsOver(disk.clone());
-    await repair(DIRECTORY, { ports: done.ports });
+    await repair(DIRECTORY, { acceptLoss: true, ports: done.ports });
     const expected = await read(done.fileSystem.snapshot());
     const operations = await failEach(
       disk,
       async ({ ports }) => {
-        await repair(DIRECTORY, { ports });
+        await repair(DIRECTORY, { acceptLoss: true, ports });
       },
       async (image, outcome, where) => {
         expect(outcome === undefined || isBitcaskError(outcome), where).toBe(true);
         const { ports, fileSystem } = portsOver(image);
-        await repair(DIRECTORY, { ports });
+        await repair(DIRECTORY, { acceptLoss: true, ports });
         expect(await read(fileSystem.snapshot()), where).toEqual(expected);
       },
     );
@@ -231,7 +231,9 @@ describe("repair", () => {
   test("refuses an open store or a directory without a store, and leaves it unchanged", async () => {
     const { ports, fileSystem } = portsOver(await sampleStore());
     const db = await Bitcask.open(DIRECTORY, { ports });
-    await expect(repair(DIRECTORY, { ports })).rejects.toMatchObject({ code: "BITCASK_LOCKED" });
+    await expect(repair(DIRECTORY, { acceptLoss: true, ports })).rejects.toMatchObject({
+      code: "BITCASK_LOCKED",
+    });
     await db.close();
     await expect(repair("/data", { ports })).rejects.toMatchObject({ code: "BITCASK_NOT_FOUND" });
     expect(await fileSystem.list("/data")).toEqual(["store"]);

@@ -15,6 +15,7 @@ import { isFieldPath } from "../format/field-paths.js";
 import { dataOf, keyOf, Layout } from "../format/layout.js";
 import { describeMigration } from "../format/migration-list.js";
 import { newestVersionOf } from "../format/migration-states.js";
+import { rebuildAfterRepair } from "../maintenance/after-repair.js";
 import { verify } from "../maintenance/verify.js";
 import type { Collection, Database, Records } from "../model/api.js";
 import { CollectionError } from "../model/errors.js";
@@ -69,6 +70,8 @@ export async function openStoredCollection(
   const writer = contextOf(db, store, layout, new DefinitionParser(layout, []));
   writer.defaultTtl.observe(entry);
   reader.defaultTtl.observe(entry);
+  lenient.defaultTtl.observe(entry);
+  await rebuildAfterRepair(lenient, opening);
   // Whatever a person writes may be a copy of a migrated record, even if this process has read none.
   writer.codec.newestRead = Number.POSITIVE_INFINITY;
   const writeRefusal = writeRefusalOf(name, stored);

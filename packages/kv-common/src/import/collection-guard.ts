@@ -17,7 +17,7 @@ const QUEUE_KEY = /^(?:(\{[^#]{1,1100})~queue|([^#]{1,1100})~queue\{\2\})#/;
 /** An application may well use these key names too, so their values must have Titan's form. */
 const OWN_VALUES: Readonly<Record<string, RegExp>> = {
   definition: /^\{"format":/,
-  unverified: /^$/,
+  unverified: /^(repaired)?$/,
   "build#": /^\{"(after|done|code)":/,
 };
 const HASH = 0x23;

@@ -76,7 +76,7 @@ export async function openShardStore(path: string, options: StoreOptions): Promi
 
 /** Keeps what is intact in a store that is too damaged to open. A key may revert to an older value. */
 export async function salvageStore(path: string, options: StoreOptions): Promise<void> {
-  await repair(path, options);
+  await repair(path, { ...options, acceptLoss: true });
 }
 
 /** True until an operator removes the damaged files that a salvage set aside. */

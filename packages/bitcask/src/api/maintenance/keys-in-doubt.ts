@@ -57,8 +57,10 @@ export class Losses {
     const { survey, files, damages } = examination;
     const losses = new Losses();
     if (damages.omitted > 0) losses.#addUnknown(Infinity);
-    for (const { id, durableBytes } of survey.missing) {
-      if (durableBytes > DATA_HEADER_BYTES) losses.#addUnknown(sequenceAfter(id, files));
+    for (const { id, durableBytes, isSealed } of survey.missing) {
+      // The active file may have grown since the manifest was written.
+      if (!isSealed || durableBytes > DATA_HEADER_BYTES)
+        losses.#addUnknown(sequenceAfter(id, files));
     }
     const lacksList = survey.members.some(({ listed }) => listed === undefined);
     if (lacksList) losses.#addDroppedDeletions(examination);
@@ -87,7 +89,7 @@ export class Losses {
     const known: KeyInDoubt[] = [];
     const unknown: KeyInDoubt[] = [];
     let count = 0;
-    const store = await openStore(directory, { ...options, readOnly: true, ordered: true });
+    const store = await openStore(directory, { ...options, readOnly: "snapshot", ordered: true });
     await closeAfter(store, async () => {
       for await (const { key, sequence } of store.scans.records({}, false)) {
         const reason = this.#reasonFor(key, sequence);

@@ -4,7 +4,7 @@
  */
 import { checkOptions } from "@titan/platform";
 import { absolutePath } from "../../engine/open/directory.js";
-import { resolveOptions, STORE_OPTIONS } from "../../model/options.js";
+import { checkOptionRecord, resolveOptions, STORE_OPTIONS } from "../../model/options.js";
 import type { RepairOptions, RepairReport } from "./repair.js";
 import type { VerifyOptions, VerifyReport } from "./verify.js";
 
@@ -30,18 +30,23 @@ export async function verify(path: string, options: VerifyOptions = {}): Promise
 
 /**
  * Repairs the store in the directory at `path`, which no process may have open. Deletes nothing:
- * what it replaces is moved to a folder `damaged-<n>` in the directory. A key whose newest record
- * is lost reverts to its previous record, if there is one; `keysInDoubt` names every key for which
- * that is possible. A disk index is not kept but rebuilt.
+ * what it replaces is moved to a folder `damaged-<n>` in the directory. A disk index is rebuilt.
+ *
+ * A repair that may lose a record needs `acceptLoss`. A key whose newest record is lost then reverts to
+ * its previous record, if there is one; `keysInDoubt` names every key for which that is possible. Each
+ * collection is rebuilt at its next opening.
  *
  * Without a manifest, all data files are used, including those that a merge had replaced but not
  * yet removed. A deleted key may then reappear. The report warns of it.
- * @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_LOCKED`, `BITCASK_NEWER_FORMAT` (nothing is
+ * @throws BitcaskError `BITCASK_LOSS_REFUSED`, `BITCASK_NOT_FOUND`, `BITCASK_LOCKED`,
+ *   `BITCASK_NEWER_FORMAT` (nothing is
  *   salvaged from a store that is not fully understood), `BITCASK_DISK_FULL`,
  *   `BITCASK_READ_FAILED`, …
  */
 export async function repair(path: string, options: RepairOptions = {}): Promise<RepairReport> {
-  const { onProgress: _, ...ofStore } = options;
+  checkOptionRecord(options, "repair()");
+  const { onProgress: _, acceptLoss = false, ...ofStore } = options;
+  if (typeof acceptLoss !== "boolean") throw new TypeError("acceptLoss must be true or false");
   const resolved = resolveOptions(ofStore);
   const directory = absolutePath(resolved.fileSystem, path);
   return (await import("./tools.js")).repairStore(directory, resolved, options);

@@ -16,27 +16,31 @@ import { type DataFile, dataFileName, hintFileName } from "../../files/data-file
 import { KeyRing } from "../../files/encryption/key-ring.js";
 import { IMAGE_NAME } from "../../files/format/image-format.js";
 import { MANIFEST_NAME, type Manifest } from "../../files/format/manifest.js";
-import { CONTROL, keyOf, storedValueOf, TOMBSTONE } from "../../files/format/record-format.js";
-import { ManifestStore, withFiles } from "../../files/manifest-store.js";
 import {
-  type ByteRange,
-  everyMegabyte,
-  type RecordVisitor,
-  scanRecords,
-} from "../../files/record-scanner.js";
-import { withoutBadBlocks } from "../../files/unreadable-blocks.js";
+  CONTROL,
+  keyOf,
+  type RecordContent,
+  storedValueOf,
+  TOMBSTONE,
+} from "../../files/format/record-format.js";
+import { ManifestStore, withFiles } from "../../files/manifest-store.js";
+import { everyMegabyte, type RecordVisitor } from "../../files/record-scanner.js";
 import { BitcaskError, isBitcaskError } from "../../model/errors.js";
 import { Health } from "../../model/health.js";
 import type { BitcaskOptions, ResolvedOptions } from "../../model/options.js";
 import { linkOrCopy } from "../../model/system/file-system-limits.js";
 import { readFailure } from "../../model/system/io-errors.js";
 import { buildIndex } from "./build-index.js";
+import { findCollectionMarks } from "./collection-marks.js";
+import { visitIntact } from "./intact-records.js";
 import { type Doubts, Losses } from "./keys-in-doubt.js";
 import { type ExaminedFile, examineStore, type StoreExamination } from "./store-examination.js";
 import { surveyStore } from "./store-survey.js";
 import { toReport, type VerifyOptions, type VerifyReport } from "./verify.js";
 
 export interface RepairOptions extends VerifyOptions {
+  /** Repairs the store even if records are lost, so that keys may revert or return. @default false */
+  readonly acceptLoss?: boolean | undefined;
   /** Memory for rebuilding a disk index, as for opening a store. */
   readonly indexMemory?: BitcaskOptions["indexMemory"];
 }
@@ -74,7 +78,11 @@ export async function repairStore(
       const context = { fileSystem: lock.fileSystem, directory, clock, random, isLocked: true };
       const examination = await examineStore(context, keys, options.onProgress);
       const found = await Losses.of(context.fileSystem, examination);
-      return [await mend(context, resolved, examination, keys), found] as const;
+      if (!found.isEmpty && options.acceptLoss !== true) throw lossRefused(directory);
+      const marks = found.isEmpty
+        ? []
+        : await findCollectionMarks(context.fileSystem, examination.files, resolved.unpacker);
+      return [await mend(context, resolved, examination, keys, marks), found] as const;
     });
     const report = await withIndex(mended, directory, resolved);
     return losses.isEmpty
@@ -83,6 +91,14 @@ export async function repairStore(
   } catch (error) {
     throw readFailure(error, "repair the store in", directory);
   }
+}
+
+function lossRefused(directory: string): BitcaskError {
+  const message =
+    `a repair of ${directory} would lose records, so keys could revert to older values, and deleted ones return. ` +
+    "Nothing was changed, and `verify` lists the damage. Restore a backup, or repair with acceptLoss " +
+    "(`bitcask repair --accept-loss`) and then rewrite or delete the keys that the report has in doubt";
+  return new BitcaskError({ code: "BITCASK_LOSS_REFUSED", message, file: directory });
 }
 
 async function withIndex(
@@ -114,6 +130,7 @@ async function mend(
   options: ResolvedOptions,
   examination: StoreExamination,
   keys: KeyRing,
+  marks: readonly RecordContent[],
 ): Promise<RepairReport> {
   const { survey, damages } = examination;
   const found = toReport(examination, damages.items);
@@ -128,7 +145,7 @@ async function mend(
   const health = new Health();
   try {
     let fileId = lowestFreeId(examination);
-    for (const examined of examination.files.filter((file) => file.mustBeSalvaged)) {
+    const newOutput = (): MergeOutput => {
       const id = fileId++;
       const { storeId } = survey;
       const salt = options.random.nextInt(2 ** 32);
@@ -137,12 +154,16 @@ async function mend(
       const identity = { id, salt, storeId, createdAtMs, cipher };
       // A hint is built in memory, and a disk index needs none.
       const hasHint = examination.index === undefined;
-      const output = new MergeOutput(fileSystem, directory, identity, undefined, hasHint);
-      salvaged.push(await salvageFile(fileSystem, examined, output));
+      return new MergeOutput(fileSystem, directory, identity, undefined, hasHint);
+    };
+    for (const examined of examination.files.filter((file) => file.mustBeSalvaged)) {
+      salvaged.push(await salvageFile(fileSystem, examined, newOutput()));
     }
+    const sequence = lowestFreeSequence(examination);
+    if (marks.length > 0) salvaged.push(await writeMarks(marks, sequence, newOutput()));
     quarantine = await Quarantine.create(fileSystem, directory);
     await quarantine.keep(replacedNames(examination));
-    const next = nextManifest(examination, salvaged, fileId);
+    const next = nextManifest(examination, salvaged, fileId, sequence + marks.length);
     const base = survey.manifest ?? { ...next, generation: 0 };
     await new ManifestStore(fileSystem, directory, health, base).replace(() => next);
   } catch (error) {
@@ -197,6 +218,11 @@ function lowestFreeId({ survey }: StoreExamination): number {
   return Math.max(survey.manifest?.nextFileId ?? 1, ...[...named, ...ids].map((id) => id + 1));
 }
 
+function lowestFreeSequence({ survey, files }: StoreExamination): number {
+  const highest = Math.max(0, ...files.map(({ examination }) => examination.highestSequence));
+  return Math.max(survey.manifest?.nextSequence ?? 1, highest + 1);
+}
+
 /** Returns the names of the files that the repair takes out of the store. */
 function replacedNames({ survey, files, damages }: StoreExamination): string[] {
   const names = new Set<string>(survey.intruders);
@@ -228,6 +254,7 @@ function nextManifest(
   examination: StoreExamination,
   salvaged: readonly SalvagedFile[],
   nextFileId: number,
+  nextSequence: number,
 ): Manifest {
   const { survey, files } = examination;
   const { manifest, storeId } = survey;
@@ -236,7 +263,6 @@ function nextManifest(
   const listed = kept.map(({ member: { id, size, listed } }) => {
     return listed ?? { id, durableBytes: size, isSealed: true, keptTombstoneBytes: 0 };
   });
-  const highest = Math.max(0, ...files.map(({ examination }) => examination.highestSequence));
   const floor = Math.max(0, ...files.map(({ examination }) => examination.timeFloorMs));
   const replaced = replacedNames(examination).flatMap((name) => dataFileId(name) ?? []);
   return {
@@ -250,7 +276,7 @@ function nextManifest(
     storeId,
     generation: manifest?.generation ?? 0,
     nextFileId,
-    nextSequence: Math.max(manifest?.nextSequence ?? 1, highest + 1),
+    nextSequence,
     timeFloorMs: Math.max(manifest?.timeFloorMs ?? 0, floor),
     files: withFiles(listed, created),
     obsoleteFileIds: [
@@ -278,7 +304,6 @@ async function salvageFile(
   examined: ExaminedFile,
   output: MergeOutput,
 ): Promise<SalvagedFile> {
-  const { member, examination, range } = examined;
   let recordsKept = 0;
   const visit: RecordVisitor = (header, buffer, at) => {
     if (header.flags & CONTROL) return; // Time floors go to the manifest.
@@ -288,20 +313,11 @@ async function salvageFile(
     recordsKept += 1;
   };
   try {
-    if (examined.salt !== undefined) {
-      const handle = withoutBadBlocks(await fileSystem.open(member.path, "read"));
-      const { salt, cipher } = examined;
-      const source = { handle, salt, cipher, path: member.path };
-      await closeAfter(handle, async () => {
-        for (const { from, to } of goodRanges(range, examination.badRanges)) {
-          const flushing = everyMegabyte(() => output.flushIfLarge());
-          const stop = await scanRecords(source, from, to, visit, flushing);
-          if (stop.fault !== undefined) throw changed(member.path, stop.offset);
-        }
-      });
-      for (const { key, sequence } of examination.knownDeletions) {
-        output.add({ key, value: undefined, expiresAt: 0 }, sequence, 0);
-      }
+    const flushing = everyMegabyte(() => output.flushIfLarge());
+    await visitIntact(fileSystem, examined, visit, flushing);
+    const deletions = examined.salt === undefined ? [] : examined.examination.knownDeletions;
+    for (const { key, sequence } of deletions) {
+      output.add({ key, value: undefined, expiresAt: 0 }, sequence, 0);
     }
     const created = await output.finish();
     return { created, recordsKept, abandon: () => output.abandon() };
@@ -311,25 +327,19 @@ async function salvageFile(
   }
 }
 
-/** Returns the parts of `range` that are outside `badRanges`. */
-function goodRanges(range: ByteRange, badRanges: readonly ByteRange[]): ByteRange[] {
-  const good: ByteRange[] = [];
-  let { from } = range;
-  for (const bad of [...badRanges].sort((a, b) => a.from - b.from)) {
-    if (bad.from > from) good.push({ from, to: bad.from });
-    from = Math.max(from, bad.to);
+/** The marks get a file of their own, so that the manifest adds them together with the loss. */
+async function writeMarks(
+  marks: readonly RecordContent[],
+  firstSequence: number,
+  output: MergeOutput,
+): Promise<SalvagedFile> {
+  try {
+    for (const [at, mark] of marks.entries()) output.add(mark, firstSequence + at, 0);
+    return { created: await output.finish(), recordsKept: 0, abandon: () => output.abandon() };
+  } catch (error) {
+    await output.abandon();
+    throw error;
   }
-  if (from < range.to) good.push({ from, to: range.to });
-  return good;
-}
-
-function changed(file: string, offset: number): BitcaskError {
-  return new BitcaskError({
-    code: "BITCASK_READ_FAILED",
-    message: `${file} returned different data at offset ${offset} on a second read; the disk may be failing`,
-    file,
-    offset,
-  });
 }
 
 /**

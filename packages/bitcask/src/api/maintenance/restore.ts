@@ -9,7 +9,12 @@ import { dataFileName } from "../../files/data-file.js";
 import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../../files/format/data-file-header.js";
 import type { ManifestFile } from "../../files/format/manifest.js";
 import type { BitcaskError } from "../../model/errors.js";
-import { type BitcaskOptions, type OptionalPorts, resolveOptions } from "../../model/options.js";
+import {
+  type BitcaskOptions,
+  checkOptionRecord,
+  type OptionalPorts,
+  resolveOptions,
+} from "../../model/options.js";
 import { readFailure, writeFailure } from "../../model/system/io-errors.js";
 import { recordOf } from "../../model/time/time-record.js";
 import {
@@ -63,6 +68,7 @@ export async function restore(
   directory: string,
   options: RestoreOptions = {},
 ): Promise<RestoreReport> {
+  checkOptionRecord(options, "restore()");
   const resolved = resolveOptions(options);
   const { fileSystem } = resolved;
   const reader = new BackupReader(source);

@@ -105,7 +105,8 @@ export class ImageSaver {
     this.#parts = parts;
     this.#queue = queue;
     this.#imagedKeys = parts.keydir.size;
-    this.#isStopped = !parts.options.indexImage || parts.options.readOnly || !parts.keydir.image;
+    this.#isStopped =
+      !parts.options.indexImage || parts.options.readOnly !== false || !parts.keydir.image;
     const { recordsScanned, hintEntriesLoaded } = parts.report;
     this.#replayed = parts.image.replayedRecords ?? recordsScanned + hintEntriesLoaded;
     this.noteAppend(this.#replayed, 0);
