@@ -14,7 +14,7 @@ import {
   nameInKeyspace,
   type TransactionCall,
 } from "@titan/kv-common";
-import { ChurnMap, within } from "@titan/platform";
+import { ChurnMap, ChurnSet, within } from "@titan/platform";
 import { toLatin1 } from "../../model/keys.js";
 import type { Clock } from "../../model/ports.js";
 import type { Read } from "./reads.js";
@@ -36,10 +36,21 @@ export interface CommitSender {
   send(request: CommitRequest<Read>, call: TransactionCall): Promise<CommitResult>;
 }
 
+/** A request in flight. */
+interface Sent {
+  readonly keyspace: string;
+  readonly writes: readonly KeyRead[];
+  readonly answer: Promise<CommitResult>;
+  /** The names of its keys, once they are listed. */
+  names: readonly string[];
+}
+
 export class CommitQueue {
   readonly #clock: Clock;
-  /** The answer to the first request in flight that writes each key. */
-  readonly #writers = new ChurnMap<string, Promise<CommitResult>>();
+  /** The first listed request in flight that writes each key. */
+  readonly #writers = new ChurnMap<string, Sent>();
+  /** Keys are listed only when a commit looks for one, which a lone loader never does. */
+  readonly #unlisted = new ChurnSet<Sent>();
   #requests = 0;
   /** The duration of the slowest recent request, which fades with each faster one. */
   #slowestMs = 0;
@@ -55,14 +66,15 @@ export class CommitQueue {
     request: CommitRequest<Read>,
     call: TransactionCall,
   ): Promise<CommitResult> {
-    const nameOf = ({ key }: KeyRead): string => nameInKeyspace(sender.keyspace, toLatin1(key));
+    const { keyspace } = sender;
     const checked =
       call.mayGiveWay === true && this.#requests >= BUSY_REQUESTS ? request.reads : [];
     let ended: Promise<never> | undefined;
     for (;;) {
-      const read = checked.find((one) => this.#writers.has(nameOf(one)));
+      if (checked.length > 0) this.#listWriters();
+      const read = checked.find((one) => this.#writers.has(nameOf(keyspace, one)));
       if (read === undefined) break;
-      const hasWritten = (this.#writers.get(nameOf(read)) as Promise<CommitResult>).then(
+      const hasWritten = (this.#writers.get(nameOf(keyspace, read)) as Sent).answer.then(
         ({ committed }) => committed,
         () => false,
       );
@@ -79,10 +91,10 @@ export class CommitQueue {
     }
     call.onEndInCommit = undefined;
 
-    const names = request.writes.map(nameOf);
     const sentMs = this.#clock.monotonicMs();
     const answer = sender.send(request, call);
-    for (const name of names) if (!this.#writers.has(name)) this.#writers.set(name, answer);
+    const sent: Sent = { keyspace, writes: request.writes, answer, names: [] };
+    this.#unlisted.add(sent);
     this.#requests += 1;
     try {
       const result = await answer;
@@ -90,7 +102,17 @@ export class CommitQueue {
       return result;
     } finally {
       this.#requests -= 1;
-      for (const name of names) if (this.#writers.get(name) === answer) this.#writers.delete(name);
+      this.#unlisted.delete(sent);
+      for (const name of sent.names)
+        if (this.#writers.get(name) === sent) this.#writers.delete(name);
+    }
+  }
+
+  #listWriters(): void {
+    for (const sent of this.#unlisted.values()) {
+      this.#unlisted.delete(sent);
+      sent.names = sent.writes.map((write) => nameOf(sent.keyspace, write));
+      for (const name of sent.names) if (!this.#writers.has(name)) this.#writers.set(name, sent);
     }
   }
 
@@ -110,6 +132,10 @@ export class CommitQueue {
     const lateMs = this.#requests > 0 ? 2 * sender.lateMs : sender.lateMs;
     return call.remainingMs() >= Math.min(lateMs, 2 * this.#slowestMs + MARGIN_MS);
   }
+}
+
+function nameOf(keyspace: string, { key }: KeyRead): string {
+  return nameInKeyspace(keyspace, toLatin1(key));
 }
 
 /** Rejects if the call ends before its commit is sent. */
