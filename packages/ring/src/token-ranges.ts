@@ -4,7 +4,7 @@
  */
 
 import { wrongType } from "@titan/platform/portable-checks";
-import { checkCount, checkOptions } from "./checks.js";
+import { checkCount, checkKey, checkOptions } from "./checks.js";
 import {
   checkToken,
   hashKey,
@@ -73,6 +73,10 @@ export class TokenRanges {
 
   /** The number of the range that a key falls into, from 0. */
   rangeOf(key: string | Uint8Array): number {
+    if (this.starts.length === 1) {
+      checkKey(key);
+      return 0;
+    }
     return this.#rangeAt(hashKey(key, this.#hashTags, hash));
   }
 
