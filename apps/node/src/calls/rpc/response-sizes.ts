@@ -47,12 +47,16 @@ export const RESULTS: ResponseSize<unknown, { readonly results: readonly Valued[
 };
 
 export const GET_MANY_RESULTS: ResponseSize<GetManyRequest, GetManyResponse> = {
-  of: (response) => RESULTS.of(response) + sum(response.page?.rows ?? [], fetchedBytes),
+  of: (response) => RESULTS.of(response) + bytesOfPage(response.page),
   inPipeline: ({ results, page }) =>
-    sum(results, ({ value }) => value.length + RESULT_BYTES) + sum(page?.rows ?? [], fetchedBytes),
+    sum(results, ({ value }) => value.length + RESULT_BYTES) + bytesOfPage(page),
   // A scan asks for all of its memory at once, so its need is known when it is refused.
   atMost: ({ gets, scan }, limits) => (scan ? 0 : mostOfGets(gets.length, limits)),
 };
+
+function bytesOfPage(page: GetManyResponse["page"]): number {
+  return page?.packed?.length ?? sum(page?.rows ?? [], fetchedBytes);
+}
 
 export const SNAPSHOT_PAGE: ResponseSize<unknown, ScanSnapshotResponse> = {
   of: (response) =>

@@ -16,6 +16,7 @@ import type {
 } from "@titan/proto";
 import { isClientError } from "../../model/errors.js";
 import { keyToBytes, toKeyRange } from "../../model/keys.js";
+import { unpackPage } from "./packed-page.js";
 
 /** @returns undefined if no key can be within the request's bounds */
 export function toGetMany(keyspace: string, request: FetchRequest): GetManyRequest | undefined {
@@ -25,7 +26,17 @@ export function toGetMany(keyspace: string, request: FetchRequest): GetManyReque
   const fetchPrefix = prefix === undefined ? undefined : utf8ToBytes(prefix);
   const reverse = request.range.reverse === true;
   const selection = request.selection && toMessage(request.selection);
-  const scan = { range, reverse, limit, maxBytes, fetchPrefix, keysOnly, wholeRange, selection };
+  const scan = {
+    range,
+    reverse,
+    limit,
+    maxBytes,
+    fetchPrefix,
+    keysOnly,
+    wholeRange,
+    selection,
+    packed: true,
+  };
   return { gets: keys.map((key) => ({ key: keyToBytes(key) })), ranges: [], keyspace, scan };
 }
 
@@ -43,12 +54,16 @@ export function toFetchedPage({ results, page }: GetManyResponse): FetchedPage |
   if (page === undefined) return undefined;
   const text = (bytes: Uint8Array): string => stringValues.decode(bytes);
   try {
-    const values = results.map(({ found, value }) => (found ? text(value) : undefined));
-    const rows = page.rows.map(({ key, value, fetched }) => ({
-      key: text(key),
-      value: text(value),
-      fetched: fetched && text(fetched),
-    }));
+    const { values, rows } = page.packed
+      ? unpackPage(page.packed)
+      : {
+          values: results.map(({ found, value }) => (found ? text(value) : undefined)),
+          rows: page.rows.map(({ key, value, fetched }) => ({
+            key: text(key),
+            value: text(value),
+            fetched: fetched && text(fetched),
+          })),
+        };
     const { hasMore, skipped, next } = page;
     return { values, rows, hasMore, skipped, next: next && text(next) };
   } catch {

@@ -7734,6 +7734,7 @@ function writeScanAndFetch($w: WireWriter, $m: kv.DeepPartial<kv.ScanAndFetch>):
   if ($m.keysOnly != null) { $w.bool(48, $m.keysOnly); }
   if ($m.wholeRange != null) { $w.bool(56, $m.wholeRange); }
   if ($m.selection != null) { $w.open(66); writeKeySelection($w, $m.selection); $w.close(); }
+  if ($m.packed != null) { $w.bool(72, $m.packed); }
 }
 
 function readScanAndFetch($r: WireReader, $end: number): kv.ScanAndFetch {
@@ -7745,6 +7746,7 @@ function readScanAndFetch($r: WireReader, $end: number): kv.ScanAndFetch {
   let keysOnly: kv.ScanAndFetch["keysOnly"] = undefined;
   let wholeRange: kv.ScanAndFetch["wholeRange"] = undefined;
   let selection: kv.ScanAndFetch["selection"] = undefined;
+  let packed: kv.ScanAndFetch["packed"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -7772,12 +7774,15 @@ function readScanAndFetch($r: WireReader, $end: number): kv.ScanAndFetch {
       case 66:
         selection = readKeySelection($r, $r.nestedEnd(selection));
         break;
+      case 72:
+        packed = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { range, reverse, limit, maxBytes, fetchPrefix, keysOnly, wholeRange, selection };
+  return { range, reverse, limit, maxBytes, fetchPrefix, keysOnly, wholeRange, selection, packed };
 }
 
 function completeScanAndFetch($m: kv.DeepPartial<kv.ScanAndFetch>): kv.ScanAndFetch {
@@ -7790,6 +7795,7 @@ function completeScanAndFetch($m: kv.DeepPartial<kv.ScanAndFetch>): kv.ScanAndFe
     keysOnly: $m.keysOnly ?? undefined,
     wholeRange: $m.wholeRange ?? undefined,
     selection: $m.selection == null ? undefined : completeKeySelection($m.selection),
+    packed: $m.packed ?? undefined,
   };
 }
 
@@ -7907,6 +7913,7 @@ function writeFetchedPage($w: WireWriter, $m: kv.DeepPartial<kv.FetchedPage>): v
   if ($m.hasMore != null && !($m.hasMore === false)) $w.bool(16, $m.hasMore);
   if ($m.skipped != null) { $w.uint64(24, $m.skipped); }
   if ($m.next != null) { $w.bytes(34, $m.next); }
+  if ($m.packed != null) { $w.bytes(42, $m.packed); }
 }
 
 function readFetchedPage($r: WireReader, $end: number): kv.FetchedPage {
@@ -7914,6 +7921,7 @@ function readFetchedPage($r: WireReader, $end: number): kv.FetchedPage {
   let hasMore: kv.FetchedPage["hasMore"] = false;
   let skipped: kv.FetchedPage["skipped"] = undefined;
   let next: kv.FetchedPage["next"] = undefined;
+  let packed: kv.FetchedPage["packed"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -7929,12 +7937,15 @@ function readFetchedPage($r: WireReader, $end: number): kv.FetchedPage {
       case 34:
         next = $r.bytes();
         break;
+      case 42:
+        packed = $r.bytes();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { rows, hasMore, skipped, next };
+  return { rows, hasMore, skipped, next, packed };
 }
 
 function completeFetchedPage($m: kv.DeepPartial<kv.FetchedPage>): kv.FetchedPage {
@@ -7943,6 +7954,7 @@ function completeFetchedPage($m: kv.DeepPartial<kv.FetchedPage>): kv.FetchedPage
     hasMore: $m.hasMore ?? false,
     skipped: $m.skipped ?? undefined,
     next: $m.next ?? undefined,
+    packed: $m.packed ?? undefined,
   };
 }
 

@@ -962,7 +962,11 @@ export interface ScanAndFetch {
     | boolean
     | undefined;
   /** Reads only these parts of the range. A node that ignores it sets no `skipped` in its page. */
-  selection?: KeySelection | undefined;
+  selection?:
+    | KeySelection
+    | undefined;
+  /** Asks for a page with `packed`. A node of release 0.9.0 or earlier ignores this. */
+  packed?: boolean | undefined;
 }
 
 /** Ranges whose keys are merged in the order of their tails, which follow each range's head. */
@@ -1000,7 +1004,15 @@ export interface FetchedPage {
     | number
     | undefined;
   /** The further key, if a selection has found one. */
-  next?: Uint8Array | undefined;
+  next?:
+    | Uint8Array
+    | undefined;
+  /**
+   * Replaces `rows` and the response's `results`. Its items are the value of each key in `gets`, and then
+   * each row's key, value and fetched value. It holds the number of keys, the number of rows, the length
+   * of each item (0xffffffff if it is absent), and then the items. Numbers have 32 bits, little-endian.
+   */
+  packed?: Uint8Array | undefined;
 }
 
 /** An entry of a range. */
