@@ -2,9 +2,10 @@
 
 /**
  * The timed parts of a call. `key.wait` is a wait for a lock or in the queue of a contended key, and
- * may be nested in a `store.read`.
+ * may be nested in a `store.read`. `store.early` is a read within a `raft.read`, and has no span.
  */
-export type StepName = "key.wait" | "peer.call" | "raft.propose" | "raft.read" | "store.read";
+export type StepName =
+  "key.wait" | "peer.call" | "raft.propose" | "raft.read" | "store.early" | "store.read";
 
 /** The subject of a step that concerns no single shard. */
 export const ALL_SHARDS = -1;

@@ -69,6 +69,8 @@ export interface FirstAttempt {
   readonly error: unknown;
   /** The monotonic time at which the request began. Its timeout counts from then. */
   readonly startedMs: number;
+  /** Whether it had only the time of a first attempt, so that a timeout earns the next one more. */
+  readonly wasLimited?: boolean;
 }
 
 /** Errors that may not recur on another node, or on the same node a moment later. */
@@ -85,7 +87,7 @@ const TRANSIENT: ReadonlySet<KvErrorCode> = new Set([
  * is tried. Each timeout multiplies the limit by `SLACK`. A write that must not be repeated gets
  * all the remaining time at once.
  */
-export const FIRST_READ_MS = 500;
+const FIRST_READ_MS = 500;
 const FIRST_WRITE_MS = 2_000;
 const SLACK = 4;
 const BACKOFF = { baseMs: 10, maxMs: 250 };
@@ -123,7 +125,9 @@ export async function runAttempts<Answer>(
     split: undefined,
   };
   if (first !== undefined) recordFailure(routes, request, state, first.node, first.error);
-  let attemptMs = Math.max(view.electionMs ?? 0, kind === "write" ? FIRST_WRITE_MS : FIRST_READ_MS);
+  let attemptMs =
+    kind === "write" ? Math.max(view.electionMs ?? 0, FIRST_WRITE_MS) : firstReadMs(view);
+  if (first?.wasLimited === true && isTimeout(first.error)) attemptMs *= SLACK;
   let endWait: (() => void) | undefined;
   try {
     for (let round = 0; ;) {
@@ -164,12 +168,21 @@ export async function runAttempts<Answer>(
         return answer;
       } catch (error) {
         recordFailure(routes, request, state, node, error);
-        if (error instanceof KvError && error.code === "TIMED_OUT") attemptMs *= SLACK;
+        if (isTimeout(error)) attemptMs *= SLACK;
       }
     }
   } finally {
     endWait?.();
   }
+}
+
+/** The most time that the first attempt of a read gets. */
+export function firstReadMs({ electionMs = 0 }: Pick<ClusterView, "electionMs">): number {
+  return Math.max(electionMs, FIRST_READ_MS);
+}
+
+function isTimeout(error: unknown): boolean {
+  return error instanceof KvError && error.code === "TIMED_OUT";
 }
 
 /** Waits for a write's attempt, and checks at each interval that this is still worthwhile. */

@@ -1,5 +1,5 @@
 /**
- * Gathers the linearizable gets of one event loop iteration into one read per shard, so that they
+ * Gathers the linearizable gets that arrive together into one read per shard, so that they
  * share one confirmation of the leader and one call to a peer.
  */
 
@@ -40,6 +40,7 @@ const PER_TURN = { droppedBytes: 2 * 1024 * 1024, deferredGets: 16 };
 const MAX_KEYSPACES = 65_536;
 /** A shared read uses its shortest timeout, so gets are grouped by their timeout's power of two. */
 const MAX_TIME_CLASSES = 64;
+const RESOLVED = Promise.resolve();
 
 export class GetBatcher {
   readonly #read: ReadKeys;
@@ -65,9 +66,10 @@ export class GetBatcher {
     generation = 0,
   ): Promise<ReadEntry> {
     const { memory } = scope;
+    const replica = this.#deps.view.replica(shard);
     return new Promise((resolve, reject) => {
       // A key that a transaction has locked would hold up the rest of its group.
-      if (this.#deps.view.replica(shard)?.isLocked(keyspace, key) === true) {
+      if (replica?.isLocked(keyspace, key) === true) {
         const { timeoutMs } = scope;
         const waiting = [{ resolve, reject, memory }];
         void this.#run(
@@ -83,6 +85,11 @@ export class GetBatcher {
       }
       group.keys.push(key);
       group.waiting.push({ resolve, reject, memory });
+      if (this.#isDue) return;
+      this.#isDue = true;
+      // A leader's Raft host gathers reads by itself. Elsewhere, each further read costs a peer work.
+      if (replica?.isLeader === true) void RESOLVED.then(this.#flush);
+      else process.nextTick(this.#flush);
     });
   }
 
@@ -97,21 +104,17 @@ export class GetBatcher {
     if (open !== undefined) this.#full.push(open);
     const group = { shard, generation, keyspace, keys: [], waiting: [], timeoutMs };
     this.#groups.set(name, group);
-    if (!this.#isDue) {
-      this.#isDue = true;
-      process.nextTick(() => this.#flush());
-    }
     return group;
   }
 
-  #flush(): void {
+  readonly #flush = (): void => {
     this.#isDue = false;
     const groups = this.#full;
     for (const group of this.#groups.values()) groups.push(group);
     this.#groups = new Map();
     this.#full = [];
     for (const group of groups) void this.#run(group);
-  }
+  };
 
   #awaitTurn(): void {
     if (this.#isTurnDue) return;

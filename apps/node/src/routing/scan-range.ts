@@ -17,15 +17,14 @@ const CURSOR_HEADER_BYTES = 2;
  * @throws KvError `FIELD_INVALID`
  */
 export function toKeySpan({ prefix, start, end }: KeyBounds): KeySpan | undefined {
-  for (const [field, bytes] of [
-    ["range.prefix", prefix],
-    ["range.start", start],
-    ["range.end", end],
-  ] as const) {
-    if (bytes.length > MAX_KEY_BYTES + 1)
-      throw invalidField(field, "exceeds the maximum key length");
-  }
+  checkBound("range.prefix", prefix);
+  checkBound("range.start", start);
+  checkBound("range.end", end);
   return spanOf({ prefix, start, end });
+}
+
+function checkBound(field: string, { length }: Uint8Array): void {
+  if (length > MAX_KEY_BYTES + 1) throw invalidField(field, "exceeds the maximum key length");
 }
 
 /**

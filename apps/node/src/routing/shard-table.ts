@@ -12,6 +12,7 @@ const NO_BOUND = new Uint8Array(0);
 
 /** The shards that can hold keys of a range, in token order: one for a key or a hash tag, or all. */
 export function shardsOfRange(layout: ShardLayout, bounds: KeyBounds): readonly number[] {
+  if (layout.count === 1) return layout.order;
   const { start, end } = bounds;
   const isOneKey = start.length > 0 && end.length === start.length + 1 && end.at(-1) === 0;
   if (isOneKey && Buffer.compare(start, end.subarray(0, -1)) === 0) return [layout.shardOf(start)];
@@ -19,8 +20,9 @@ export function shardsOfRange(layout: ShardLayout, bounds: KeyBounds): readonly 
   return tagged === undefined ? layout.order : [layout.shardOf(tagged)];
 }
 
-/** The shard of all keys that begin with `prefix`; undefined unless it has a hash tag. */
+/** The shard of all keys that begin with `prefix`; undefined if they may be on several. */
 export function shardOfPrefix(layout: ShardLayout, prefix: Uint8Array): number | undefined {
+  if (layout.count === 1) return layout.order[0];
   const tagged = hashTagOfRange({ prefix, start: NO_BOUND, end: NO_BOUND });
   return tagged && layout.shardOf(tagged);
 }

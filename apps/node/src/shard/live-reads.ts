@@ -36,14 +36,12 @@ export class LiveReads {
     deadline: Deadline,
     read: Read<readonly ReadEntry[]>,
   ): readonly ReadEntry[] | Promise<readonly ReadEntry[]> {
-    const expiryOf = (reads: readonly ReadEntry[]): number =>
-      reads.reduce((firstMs, { entry }) => Math.min(firstMs, endOf(entry)), Infinity);
-    const firstMs = expiryOf(first);
+    const firstMs = firstExpiryOf(first);
     if (firstMs === Infinity) return first;
     if (freshness.type === "stale") return this.#staleKeys(first);
     return firstMs > this.#clock.latestMs()
       ? first
-      : this.confirmed(first, expiryOf, deadline, read);
+      : this.confirmed(first, firstExpiryOf, deadline, read);
   }
 
   async page(
@@ -115,6 +113,12 @@ export class LiveReads {
     if (hiddenMs > 0) await this.#clock.rememberExpiry(hiddenMs);
     return (entry) => endOf(entry) > nowMs;
   }
+}
+
+function firstExpiryOf(reads: readonly ReadEntry[]): number {
+  let firstMs = Infinity;
+  for (const { entry } of reads) firstMs = Math.min(firstMs, endOf(entry));
+  return firstMs;
 }
 
 function endOf(entry: Entry | undefined): number {

@@ -10,6 +10,7 @@ import type { Clock } from "@titan/platform";
 import type { RaftGroup } from "@titan/raft";
 import { KvError } from "../model/kv/kv-error.js";
 import { checkScope, type RequestScope, unlessCancelled } from "../model/request-scope.js";
+import type { Meanwhile } from "./early-read.js";
 import { forkedReplica, toShardError } from "./replica-errors.js";
 import type { ShardMachine } from "./shard-machine.js";
 import type { Freshness } from "./shard-replica.js";
@@ -19,6 +20,7 @@ import type { Freshness } from "./shard-replica.js";
  * write two messages, and the read of a checksum audit may have a timeout of minutes.
  */
 const MAX_EXPECTING_MS = 2_000;
+const RESOLVED = Promise.resolve();
 
 /** Both clocks are read, since the monotonic one may stop while the machine sleeps. */
 interface Moment {
@@ -42,6 +44,7 @@ export class ReadBarrier {
   /** The state includes every write that was acknowledged before this moment. */
   #proven: Moment | undefined;
   #proof: Proof | undefined;
+  #proofsInFlight = 0;
 
   constructor(
     group: RaftGroup,
@@ -62,13 +65,17 @@ export class ReadBarrier {
 
   /**
    * Resolves when a read that follows without an `await` is as fresh as requested.
+   * @param meanwhile is begun while the ReadIndex travels, unless other reads are waiting
    * @throws KvError `NO_LEADER`, `TIMED_OUT`, `OVERLOADED`, …; `TOO_STALE` for a stale read
    */
-  async pass(freshness: Freshness, scope: RequestScope): Promise<void> {
+  async pass(freshness: Freshness, scope: RequestScope, meanwhile?: Meanwhile): Promise<void> {
     checkScope(scope);
     if (this.isForked()) throw forkedReplica();
     if (freshness.type === "linearizable") {
-      await unlessCancelled(this.#prove(scope.timeoutMs), scope, "not-applied");
+      const proving = this.#prove(scope.timeoutMs);
+      // An idle host sends the request in a microtask, which is ahead of this one.
+      if (meanwhile && this.#proofsInFlight === 1) void RESOLVED.then(() => meanwhile.begin());
+      await unlessCancelled(proving, scope, "not-applied");
       return;
     }
     this.#group.expectCommits(Math.min(scope.timeoutMs, MAX_EXPECTING_MS));
@@ -81,10 +88,13 @@ export class ReadBarrier {
 
   async #prove(timeoutMs: number): Promise<void> {
     const began = this.#now();
+    this.#proofsInFlight += 1;
     try {
       await this.#group.readIndex({ timeoutMs });
     } catch (error) {
       throw toShardError(error, this.#group.leader);
+    } finally {
+      this.#proofsInFlight -= 1;
     }
     if (began.monotonicMs > (this.#proven?.monotonicMs ?? -Infinity)) this.#proven = began;
   }

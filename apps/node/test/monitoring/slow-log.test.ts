@@ -1,6 +1,7 @@
 import { VirtualClock } from "@titan/raft/testing";
 import { expect, test } from "vitest";
 import { CallMonitor, SlowLog } from "../../src/calls/rpc/call-monitor.js";
+import { ALL_SHARDS } from "../../src/model/call-trace.js";
 import { KvError } from "../../src/model/kv/kv-error.js";
 import { groupOfShard } from "../../src/model/map/cluster-map.js";
 import { recordedLog } from "./support/recorded-log.js";
@@ -30,6 +31,19 @@ test("the slow log breaks down where a slow write spent its time", () => {
   expect(lines).toMatchObject([
     { routingMs: 20, peerMs: 5, raftMs: 90, logWriteMs: 60, storeMs: 10 },
   ]);
+});
+
+test("the slow log charges an early read to the store, and not to Raft", () => {
+  const { clock, lines, monitor } = setUp();
+  const call = monitor.begin("get", "unary", undefined);
+  const barrier = call.begin("raft.read", 7);
+  const early = call.begin("store.early", ALL_SHARDS);
+  clock.advance(100);
+  early.end();
+  clock.advance(5);
+  barrier.end();
+  call.end();
+  expect(lines).toMatchObject([{ shard: 7, totalMs: 105, routingMs: 0, raftMs: 5, storeMs: 100 }]);
 });
 
 test("the slow log ignores fast calls, and streams that are waiting for their client", () => {

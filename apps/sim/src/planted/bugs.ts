@@ -82,6 +82,23 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       appliesTo: ({ nodes, settings }) => nodes >= 3 && settings.replicationFactor >= 3,
     },
     {
+      name: "first-try-answers-at-a-deposed-leader",
+      file: "apps/node/src/shard/running-replica.ts",
+      before: "const passing = this.#barrier.pass(freshness, scope, meanwhile);",
+      after: `const barrier = this.#barrier.pass(freshness, scope, meanwhile);
+        const passing = meanwhile && this.isLeader ? Promise.race([barrier, undefined]) : barrier;`,
+      needs: ["frozen leader"],
+      appliesTo: ({ nodes, settings }) => nodes >= 3 && settings.replicationFactor >= 3,
+    },
+    {
+      name: "early-read-outlasts-a-write",
+      file: "apps/node/src/shard/early-read.ts",
+      before: "if (this.#revision === this.#state.revision) return early;",
+      after: "return early;",
+      needs: ["registers", "partition", "slow links"],
+      appliesTo: ({ nodes }) => nodes >= 3,
+    },
+    {
       name: "grouped-scan-skips-its-read-barriers",
       file: "apps/node/src/routing/group-reader.ts",
       before: "const confirmed = call.isConfirmed",

@@ -35,6 +35,13 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = inPart("collections", [
     appliesTo: readsSeveralReplicas,
   },
   {
+    name: "page-on-one-shard-skips-its-barrier",
+    file: FETCH,
+    before: "isBarrierFirst ? await confirm(planned, early) : []",
+    after: "early ? [0] : isBarrierFirst ? await confirm(planned) : []",
+    appliesTo: ({ nodes }) => nodes >= 3,
+  },
+  {
     name: "remote-fetch-is-not-validated",
     file: FETCH_STEPS,
     before: "if (isUnchanged) return readValues(",

@@ -25,6 +25,14 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = inPart("transactions", [
     appliesTo: stalls("append"),
   },
   {
+    name: "first-try-ignores-a-lock",
+    file: `${SHARD}/running-replica.ts`,
+    before: "if (!this.#lockedReads.concerns(freshness)) return read();",
+    after:
+      "if ((meanwhile && this.isLeader) || !this.#lockedReads.concerns(freshness)) return read();",
+    appliesTo: stalls("append"),
+  },
+  {
     name: "shared-locks-are-omitted",
     file: `${SHARD}/commands/footprints.ts`,
     before: "part.otherwise.forEach(addStep);",

@@ -131,7 +131,7 @@ export class MonitoredCall implements CallTrace {
 
   begin(name: StepName, subject: number): TraceStep {
     const startMs = this.#mark(1);
-    const span = this.#span?.child(name, startMs);
+    const span = name === "store.early" ? undefined : this.#span?.child(name, startMs);
     const logMs = this.#monitor.logWriteMs;
     const isPeer = name === "peer.call";
     if (isPeer) this.#peer = subject;
@@ -149,6 +149,9 @@ export class MonitoredCall implements CallTrace {
       } else if (name === "key.wait") {
         phases.waitMs += ms;
         if (isWithinRead) phases.storeMs -= ms;
+      } else if (name === "store.early") {
+        phases.storeMs += ms;
+        phases.raftMs -= ms;
       } else if (name === "raft.read") phases.raftMs += ms;
       else {
         // A proposal is answered right after the batch that contains it has been applied.

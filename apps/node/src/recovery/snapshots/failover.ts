@@ -7,7 +7,7 @@ import { affects, isSnapshotLost, snapshotLost } from "../../model/kv/snapshot-i
 import { holdersOf } from "../../model/map/cluster-map.js";
 import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import type { Timers } from "../../model/waiting.js";
-import { FIRST_READ_MS } from "../../routing/attempts.js";
+import { firstReadMs } from "../../routing/attempts.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
 
 /** The shards that each node is asked for. */
@@ -59,7 +59,7 @@ export function failoverOf(
     failures.get(node)?.find((error) => affects(error, shard));
   const blamed = new Set<unknown>();
   // Give up on a silent peer quickly, unless all have been tried.
-  let maxWaitMs = Math.max(view.electionMs ?? 0, FIRST_READ_MS);
+  let maxWaitMs = firstReadMs(view);
   let hasSyncedMap = false;
   const onNode: OnNode = async (node, work) => {
     try {

@@ -12,7 +12,7 @@ import type { ShardLayout } from "../../model/map/shard-layout.js";
 import type { RequestScope } from "../../model/request-scope.js";
 import type { ShardRange } from "../../shard/shard-replica.js";
 import { toKeySpan } from "../scan-range.js";
-import { shardsOfRange } from "../shard-table.js";
+import { shardOfPrefix, shardsOfRange } from "../shard-table.js";
 
 export const ATTEMPTS = 3;
 /**
@@ -46,6 +46,8 @@ export interface Query {
   readonly rangeShards: readonly number[];
   /** The shards of the range and of the request's keys. Fetched keys may be on others. */
   readonly shards: readonly number[];
+  /** The shard of all fetched keys, if they cannot be on several. */
+  readonly fetchShard: number | undefined;
   readonly responseBytes: number;
 }
 
@@ -55,18 +57,25 @@ export function queryOf(
   layout: ShardLayout,
   responseBytes: number,
 ): Query {
+  const { reverse, fetchPrefix } = request;
   const span = toKeySpan(request);
   const onlyKey = span && !request.keysOnly && !request.selection ? onlyKeyOf(span) : undefined;
   const scanned = span && !onlyKey ? shardsOfRange(layout, request) : [];
   const rangeShards = onlyKey ? [layout.shardOf(onlyKey)] : scanned;
+  const shards = [...rangeShards];
+  for (const key of request.keys) {
+    const shard = layout.shardOf(key);
+    if (!shards.includes(shard)) shards.push(shard);
+  }
   return {
     keyspace,
     request,
     layout,
     onlyKey,
-    range: span && { keyspace, afterFrom: false, reverse: request.reverse, ...span },
+    range: span && { keyspace, afterFrom: false, reverse, from: span.from, to: span.to },
     rangeShards,
-    shards: [...new Set([...rangeShards, ...request.keys.map((key) => layout.shardOf(key))])],
+    shards,
+    fetchShard: fetchPrefix && shardOfPrefix(layout, fetchPrefix),
     responseBytes,
   };
 }
