@@ -69,7 +69,7 @@ test.each([
   ["get users", 2, "records get takes <name> <key>"],
   ["get users 1 2", 2, "--by"],
   ["get users --by name Ada", 2, "it has email, place"],
-  ["list users --lt abc", 2, "holds numbers"],
+  ["list users --lt 2027-01-31", 2, "holds numbers"],
   ["delete users 1 --by email", 2, "does not take --by"],
   ["show us#ers", 2, "a collection's name"],
   ["put users {id:4}", 2, "expected a JSON object"],
