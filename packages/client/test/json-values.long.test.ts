@@ -5,6 +5,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 
 const seed = Number(process.env["TITAN_SEED"] ?? 1);
+const REFUSAL = /JSON cannot represent|would not read back with its type/;
 const json = jsonValues<unknown>();
 const roundTrip = (value: unknown): unknown => json.decode(json.encode(value));
 
@@ -18,7 +19,6 @@ class Wallet {
 const LOSSY: readonly unknown[] = [
   Number.NaN,
   -Infinity,
-  1n,
   Symbol("s"),
   () => 1,
   new Set(),
@@ -29,7 +29,6 @@ const LOSSY: readonly unknown[] = [
   new Error("e"),
   Promise.resolve(),
   new Float32Array(1),
-  new Uint8Array(1),
   new ArrayBuffer(1),
   new URLSearchParams("a=1"),
   [1].values(),
@@ -55,7 +54,8 @@ test(`a lossy part is refused with its path at any depth (TITAN_SEED=${seed})`, 
         );
         assert.throws(
           () => json.encode({ root }),
-          (error: Error) => error.message.startsWith(`root${path}: JSON cannot represent`),
+          (error: Error) =>
+            error.message.startsWith(`root${path}: `) && REFUSAL.test(error.message),
         );
       }
     },
@@ -99,15 +99,15 @@ test("JSON values with array holes, undefined items or cycles are refused, but s
   expect(() => json.encode(list)).toThrow("[0].list: JSON cannot represent a circular reference");
 });
 
-test("JSON encoding handles toJSON, omitted fields, negative zero and cross-realm objects", () => {
+test("JSON encoding handles dates, omitted fields, negative zero and cross-realm objects", () => {
   expect(roundTrip({ at: new Date(0), gone: undefined })).toStrictEqual({
-    at: "1970-01-01T00:00:00.000Z",
+    at: new Date(0),
   });
   expect(roundTrip([-0, 0, "negative zero"])).toEqual([-0, 0, "negative zero"]);
   expect(roundTrip(runInNewContext("({ a: [{ b: 1 }] })"))).toEqual({ a: [{ b: 1 }] });
 });
 
-test("an instance is stored only if its class has no methods or accessors to lose", () => {
+test("an instance of a class is refused, with or without methods", () => {
   class Point {
     readonly x = 1;
   }
@@ -124,7 +124,6 @@ test("an instance is stored only if its class has no methods or accessors to los
     }
   }
   class Tile extends Square {}
-  expect(roundTrip([new Point()])).toStrictEqual([{ x: 1 }]);
-  for (const instance of [new Account(), new Square(), new Tile()])
-    expect(() => roundTrip({ instance })).toThrow(/^instance: .*give it a toJSON method/);
+  for (const instance of [new Point(), new Account(), new Square(), new Tile()])
+    expect(() => roundTrip({ instance })).toThrow(/^instance: .*store a plain copy/);
 });

@@ -187,17 +187,23 @@ test.each<[Data, unknown]>([
   [z.iso.datetime().nullable().catch(null), date(1)],
   [z.number().catch(0), { toJSON: () => 5 }],
   [z.object({ b: z.number().optional() }), { toJSON: () => ({ b: 1 }) }],
+])("an update refuses an object whose JSON alone fits the schema: %#", async (field, a) => {
+  const { things } = await open(withId({ a: field.optional() }));
+  await things.put({ id: 1, a: undefined });
+  const before = await things.get(1);
+  await expect(things.update(1, (old: Data) => ({ ...old, a }))).rejects.toThrow("would read back");
+  expect(await things.get(1)).toEqual(before);
+});
+
+test.each<[Data, unknown]>([
   [z.record(z.string(), z.string()).catch({}), { b: "x", c: undefined }],
   [z.record(z.string(), z.coerce.string()), { b: "x", c: undefined }],
-])(
-  "an update stores a value as plain JSON if the schema does not convert it: %#",
-  async (field, a) => {
-    const { things } = await open(withId({ a: field.optional() }));
-    await things.put({ id: 1 });
-    await things.update(1, (old: Data) => ({ ...old, a }));
-    expect((await things.get(1)).a).toEqual(JSON.parse(JSON.stringify(a)));
-  },
-);
+])("an update leaves out the fields that are undefined: %#", async (field, a) => {
+  const { things } = await open(withId({ a: field.optional() }));
+  await things.put({ id: 1 });
+  await things.update(1, (old: Data) => ({ ...old, a }));
+  expect((await things.get(1)).a).toEqual(JSON.parse(JSON.stringify(a)));
+});
 
 test("a put applies a Date-to-Date transform", async () => {
   const midnight = z.date().transform((at) => toDate(toDay(at)));

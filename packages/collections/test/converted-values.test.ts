@@ -19,12 +19,12 @@ const asNumber = z.codec(z.number(), instant, {
 });
 
 test.each([undefined, unchecked<{ id: number }>()])(
-  "no write stores one without a schema",
+  "no write stores an object with toJSON without a schema",
   async (schema) => {
     const events = await openCollection((await openStore()).db, "events", { key: "id", schema });
-    const fields = { times: [Temporal.Instant.fromEpochMilliseconds(0)] } as object;
+    const fields = { links: [new URL("https://example.com")] } as object;
     await events.put({ id: 1 });
-    const refusal = "times[0]: this Temporal.Instant would not read back";
+    const refusal = "links[0]: this URL would not read back";
     await expect(events.insert({ id: 2, ...fields })).rejects.toThrow(refusal);
     await expect(events.putMany([{ id: 2, ...fields }])).rejects.toThrow(refusal);
     await expect(events.patch(1, fields)).rejects.toThrow(refusal);
@@ -36,13 +36,11 @@ test.each([undefined, unchecked<{ id: number }>()])(
 test("a migration cannot return one", async () => {
   const { db } = await openStore();
   await (await openCollection(db, "events", { key: "id" })).put({ id: 1 });
-  const migrations = [
-    allow("at", (event) => ({ ...event, at: Temporal.Instant.fromEpochMilliseconds(0) })),
-  ];
-  await expect(openCollection(db, "events", { key: "id", migrations })).rejects.toThrow("Temporal");
+  const migrations = [allow("at", (event) => ({ ...event, at: new URL("https://example.com") }))];
+  await expect(openCollection(db, "events", { key: "id", migrations })).rejects.toThrow("this URL");
 });
 
-test("a schema may store one as text, unless it is indexed", async () => {
+test("a schema may store an instant as text, unless it is indexed", async () => {
   const { db } = await openStore();
   const schema = z.object({ id: z.number(), at: asText });
   const event = { id: 1, at: Temporal.Instant.fromEpochMilliseconds(500) };
@@ -50,7 +48,7 @@ test("a schema may store one as text, unless it is indexed", async () => {
   expect((await plain.put(event)).at.epochMilliseconds).toBe(500);
   const untyped: z.ZodType<Record<string, unknown>> = schema;
   const sorted = await openCollection(db, "sorted", { key: "id", schema: untyped, indexes });
-  await expect(sorted.put(event)).rejects.toThrow("store it as a number");
+  await expect(sorted.put(event)).rejects.toThrow("an index would not sort");
 });
 
 test("a codec to milliseconds sorts by time", async () => {
@@ -67,7 +65,7 @@ test("a codec to milliseconds sorts by time", async () => {
   expect((await events.by.at.list()).items.map(({ id }) => id)).toEqual([0, 1, 2]);
 });
 
-test("an instance with methods needs toJSON or a schema", async () => {
+test("an instance with methods needs a schema", async () => {
   class Account {
     readonly id = 1;
     readonly #balance = 5;
@@ -77,8 +75,8 @@ test("an instance with methods needs toJSON or a schema", async () => {
   }
   const { db } = await openStore();
   const bare = await openCollection(db, "accounts", { key: "id" });
-  await expect(bare.put(new Account())).rejects.toThrow("give it a toJSON method");
-  await expect(bare.put({ id: 2, of: new Account() })).rejects.toThrow("of: JSON cannot");
+  await expect(bare.put(new Account())).rejects.toThrow("store a plain copy");
+  await expect(bare.put({ id: 2, of: new Account() })).rejects.toThrow("of: this Account");
   await expect((await openQueue(db, "jobs")).add(new Account())).rejects.toThrow(
     "would not read back",
   );

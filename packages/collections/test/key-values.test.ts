@@ -57,7 +57,8 @@ test.each([
 test.each([
   NaN,
   Infinity,
-  1n,
+  10n ** 999n,
+  Uint8Array.of(1),
   null,
   {},
   [],

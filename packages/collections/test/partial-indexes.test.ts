@@ -149,7 +149,7 @@ test.each<[unknown, string]>([
   [{ a: { $ne: null } }, "there are no operators"],
   [{ a: /x/ }, "not an object"],
   [{ a: Number.NaN }, "not NaN"],
-  [{ a: 1n }, "not a bigint"],
+  [{ a: Uint8Array.of(1) }, "not bytes"],
   [{ a: new Date(Number.NaN) }, "not an invalid date"],
   [{ a: [[1]] }, "not an array"],
   [{ a: [] }, "1 to 1000 values, not 0"],

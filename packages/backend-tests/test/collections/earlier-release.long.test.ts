@@ -1,9 +1,10 @@
-/** Indexes are built beside a program of the last release. */
+/** Indexes are built, and types are kept, beside a program of the last release. */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Bitcask } from "@titan/bitcask";
 import { openCollection } from "@titan/collections";
 import { beforeAll, describe, expect, test } from "vitest";
+import { z } from "zod";
 import {
   canInstallRelease,
   checkoutOf,
@@ -65,6 +66,62 @@ describe.runIf(canInstallRelease(RELEASE))("beside the last release", () => {
     await old.build();
     expect(await old.by.city.count(IN_BERN)).toBe(1200);
   });
+
+  test("a program with a date codec and one with z.date() share strict records", async () => {
+    await using db = await Bitcask.open(":memory:");
+    const isoDate = z.codec(z.iso.datetime(), z.date(), {
+      decode: (text) => new Date(text),
+      encode: (date) => date.toISOString(),
+    });
+    const optionsWith = (sent: z.ZodType<Date>) =>
+      ({
+        schema: z.strictObject({ id: z.number(), sent, note: z.string() }),
+        key: "id",
+        indexes: { sent: { fields: ["sent"] } },
+      }) as const;
+    const programs = [
+      await openOld(db, "c", optionsWith(isoDate)),
+      await openCollection(db, "c", optionsWith(z.date())),
+    ];
+    for (let step = 0; step < 8; step++) {
+      const [writer, other] = step % 2 === 0 ? programs : programs.toReversed();
+      const record = { id: step % 3, sent: new Date(step), note: new Date(0).toJSON() };
+      await writer!.put({ ...record, note: "" });
+      await other!.update(record.id, (old) => old && { ...old, note: record.note });
+      for (const program of programs)
+        expect((await program.by.sent.list({ gte: record.sent })).items).toStrictEqual([record]);
+    }
+    for (const program of programs) expect((await program.verify()).problems).toEqual([]);
+  });
+
+  test("it reads typed records as plain JSON, and leaves no note that could be stale", async () => {
+    await using db = await Bitcask.open(":memory:");
+    const current = await openCollection(db, "c", { key: "id" });
+    const old = await openOld(db, "c", { key: "id" });
+    await current.put({ id: 1, sent: new Date(5), cents: 5n });
+    expect(await old.get(1)).toEqual({ id: 1, sent: new Date(5).toJSON(), cents: "5" });
+    await old.patch(1, { cents: "6" });
+    expect(await current.get(1)).toEqual({ id: 1, sent: new Date(5).toJSON(), cents: "6" });
+  });
+
+  test.each(["a write", "a build", "a primary key", "its own build"])(
+    "it refuses a collection whose keys have a bigint by %s",
+    async (cause) => {
+      await using db = await Bitcask.open(":memory:");
+      const key = cause === "a primary key" ? "cents" : "id";
+      const indexed = { key, indexes: { cents: { fields: ["cents"] } } } as const;
+      const first = await openCollection(db, "c", cause === "a write" ? indexed : { key });
+      const old = await openOld(db, "c", { key });
+      await first.putMany([100n, 9n, 25n].map((cents, id) => ({ id, cents })));
+      if (cause === "its own build") await openOld(db, "c", indexed);
+      const current = await openCollection(db, "c", indexed);
+      const { items } = await current.by.cents.list();
+      expect(items.map(({ cents }) => cents)).toEqual([9n, 25n, 100n]);
+      expect((await current.verify()).problems).toEqual([]);
+      const refusal = { code: "COLLECTION_UNSUPPORTED" };
+      await expect(old.put({ id: 5, cents: "5" })).rejects.toMatchObject(refusal);
+    },
+  );
 
   test("its unfinished first build skips no record", async () => {
     await using db = await Bitcask.open(":memory:");

@@ -12,19 +12,14 @@ function tagged(...tags: readonly string[]): (value: unknown) => boolean {
 
 export const types = {
   isAnyArrayBuffer: tagged("ArrayBuffer", "SharedArrayBuffer"),
-  isArgumentsObject: tagged("Arguments"),
-  isArrayBufferView: (value: unknown): boolean => ArrayBuffer.isView(value),
   isBoxedPrimitive: tagged("Number", "String", "Boolean", "BigInt", "Symbol"),
   isDate: tagged("Date"),
   isMap: tagged("Map"),
   isNativeError: tagged("Error"),
-  isPromise: tagged("Promise"),
   isRegExp: tagged("RegExp"),
   isSet: tagged("Set"),
   isUint8Array: (value: unknown): boolean =>
     ArrayBuffer.isView(value) && tagOf(value) === "Uint8Array",
-  isWeakMap: tagged("WeakMap"),
-  isWeakSet: tagged("WeakSet"),
 };
 
 type Pair = readonly [object, object];

@@ -2,7 +2,7 @@
  * The *condition* of a partial index, which is its option `where`. It is part of the stored
  * definition and depends only on a record's JSON data, so every program decides alike.
  */
-import { isDate } from "@titan/kv-common";
+import { isDate, sortableText, untyped } from "@titan/kv-common";
 import { isRecord } from "@titan/platform";
 import type { IndexOptions, IndexStatus } from "../model/api.js";
 import { show } from "../model/errors.js";
@@ -30,9 +30,11 @@ export function matcherOf(where: StoredCondition): (data: unknown) => boolean {
   const tests = Object.entries(where).map(([path, given]) => {
     const steps = stepsOf(path);
     const wanted = new Set<unknown>([given].flat());
+    // A value of a kept type counts as its JSON, as it does for earlier releases.
+    const isWanted = (value: unknown): boolean => wanted.has(untyped(value));
     return (data: unknown): boolean => {
       const values = valuesAt(data, steps);
-      return values.length === 0 ? wanted.has(null) : values.some((value) => wanted.has(value));
+      return values.length === 0 ? wanted.has(null) : values.some(isWanted);
     };
   });
   return (data) => tests.every((test) => test(data));
@@ -166,9 +168,11 @@ export function toStoredCondition(
 function toJsonValue(value: unknown, path: string, subject: string): Scalar | null {
   if (isStoredValue(value)) return value;
   if (isDate(value) && !Number.isNaN(value.getTime())) return value.toJSON();
+  const text = typeof value === "bigint" ? `${value}` : sortableText(value);
+  if (text !== undefined) return text;
   const advice = kindOf(value) === "an object" ? "; there are no operators" : "";
   throw new TypeError(
-    `${describeField(path, subject)} must be a string, finite number, boolean, date or null, or a list of those, not ${kindOf(value)}${advice}`,
+    `${describeField(path, subject)} must be a string, finite number, bigint, boolean, date or null, or a list of those, not ${kindOf(value)}${advice}`,
   );
 }
 

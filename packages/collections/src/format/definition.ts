@@ -19,8 +19,10 @@ export const OLDEST_FORMAT = 1;
 const FORMAT_WITH_MIGRATIONS = 2;
 /** Keeps out the releases that would ignore `olderVersions: "refuse"`. */
 const FORMAT_WITH_REFUSALS = 3;
-/** The newest format. It keeps out the releases that would ignore an index's `where`. */
-const FORMAT_VERSION = 4;
+/** Keeps out the releases that would ignore an index's `where`. */
+const FORMAT_WITH_CONDITIONS = 4;
+/** The newest format. It keeps out the releases that would take a bigint for a string in a key. */
+const FORMAT_VERSION = 5;
 
 export interface StoredDefinition extends StoredMigrations, StoredDeclarations {
   readonly format: number;
@@ -38,6 +40,10 @@ export interface StoredDefinition extends StoredMigrations, StoredDeclarations {
   readonly hasMarkers?: true | undefined;
   /** The highest version of the records that were copied from a collection with more migrations. */
   readonly copiedVersion?: number;
+  /** Whether a primary key or an indexed field has held a bigint; see `bigints.ts`. */
+  readonly sortsBigints?: true;
+  /** Once any field has held a bigint, the IDs of the indexes that have not taken one for a string. */
+  readonly bigintSafe?: readonly string[];
 }
 
 export interface Definition {
@@ -54,7 +60,8 @@ export type DeclaredIndex = Omit<IndexStatus, "state"> & {
 /** The oldest format that can hold a definition, so that a rollback of Titan can still read it. */
 export function formatOf(stored: StoredDefinition): number {
   const { indexes, declarations = [] } = stored;
-  if (indexes.some(({ where }) => where !== undefined)) return FORMAT_VERSION;
+  if (stored.sortsBigints) return FORMAT_VERSION;
+  if (indexes.some(({ where }) => where !== undefined)) return FORMAT_WITH_CONDITIONS;
   if (declarations.some((one) => one?.olderVersions === "refuse")) return FORMAT_WITH_REFUSALS;
   const isNew =
     newestVersionOf(stored) > 0 ||
@@ -172,9 +179,9 @@ function isWellFormed({
   const areStrings = (list: unknown): boolean =>
     Array.isArray(list) && list.every((item) => typeof item === "string");
   return (
-    [OLDEST_FORMAT, FORMAT_WITH_MIGRATIONS, FORMAT_WITH_REFUSALS, FORMAT_VERSION].includes(
-      format,
-    ) &&
+    Number.isInteger(format) &&
+    format >= OLDEST_FORMAT &&
+    format <= FORMAT_VERSION &&
     Number.isInteger(lastIndex) &&
     areStrings(dropped) &&
     Array.isArray(migrations) &&

@@ -4,7 +4,7 @@
  * A path such as `address.city` names one value, and `items[].sku` one for each element of an
  * array. `key-values.ts` encodes the values as parts of keys.
  */
-import { isRecord } from "@titan/platform";
+import { hasParts } from "@titan/kv-common";
 import type { IndexOptions } from "../model/api.js";
 import {
   encodeBound,
@@ -72,6 +72,15 @@ export class Field {
 
   /** The distinct values of a field within an array, as parts of keys. */
   partsIn(data: unknown): string[] {
+    const values = this.valuesIn(data);
+    if (values.length === 0 && this.includesMissing) return [NULL_PART];
+    const parts = new Set(values.map((value) => this.partOf(value)));
+    if (parts.size <= MAX_ELEMENTS) return [...parts];
+    throw notIndexable(this.subject, `has ${parts.size} values; the limit is ${MAX_ELEMENTS}`);
+  }
+
+  /** All values of the field, except for missing and null ones. */
+  valuesIn(data: unknown): unknown[] {
     let values = [data];
     for (const step of this.#steps) {
       // `flatMap` would take several times as long.
@@ -82,10 +91,7 @@ export class Field {
       }
       values = children;
     }
-    if (values.length === 0 && this.includesMissing) return [NULL_PART];
-    const parts = new Set(values.map((value) => this.partOf(value)));
-    if (parts.size <= MAX_ELEMENTS) return [...parts];
-    throw notIndexable(this.subject, `has ${parts.size} values; the limit is ${MAX_ELEMENTS}`);
+    return values;
   }
 
   #elementsOf(value: unknown): unknown[] {
@@ -94,8 +100,8 @@ export class Field {
   }
 
   #childOf(value: unknown, name: string): unknown {
-    if (isRecord(value)) return Object.hasOwn(value, name) ? value[name] : undefined;
-    if (!Array.isArray(value)) return undefined;
+    if (!Array.isArray(value))
+      return hasParts(value) && Object.hasOwn(value, name) ? value[name] : undefined;
     throw notIndexable(this.subject, 'is within an array; add "[]" after the name of the array');
   }
 }

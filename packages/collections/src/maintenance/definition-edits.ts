@@ -1,6 +1,7 @@
 /** Changes the stored definition of a collection. */
 
 import type { CallOptions } from "@titan/kv-common";
+import { withSafeIndexes } from "../format/bigints.js";
 import { type Definition, formatOf, type StoredDefinition } from "../format/definition.js";
 import type { StoredIndex } from "../format/layout.js";
 import type { StoredMigration } from "../format/migration-states.js";
@@ -25,7 +26,7 @@ export async function editDefinition(
     const next = await edit(old, tx);
     if (next === old.stored && text !== undefined) return text;
     await defaultTtl.enforce(options);
-    const edited = JSON.stringify({ ...next, format: formatOf(next) });
+    const edited = JSON.stringify({ ...withSafeIndexes(old.stored, next), format: formatOf(next) });
     tx.put(layout.definitionKey, edited);
     return edited;
   };

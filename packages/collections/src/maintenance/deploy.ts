@@ -31,6 +31,7 @@ import {
   warnOnce,
 } from "../records/context/context.js";
 import { awaitsSweep } from "../records/context/markers.js";
+import { repairBigints } from "./bigint-repairs.js";
 import { editDefinition, withEntry } from "./definition-edits.js";
 import { deleteDropped, ENDED_CHECKS } from "./dropped-keys.js";
 import { buildIndex, missingIndexes, withDeclaredIndexes } from "./index-changes.js";
@@ -77,6 +78,7 @@ export async function deployOnOpen(
     stored = await registerDefaults(context, stored, call);
     stored = await abandonOldChecks(context, stored, call);
     if (!build) {
+      await repairBigints(context, call).catch(postpone);
       // The markers of an ended check would slow every query until the next build.
       const dropped = stored.dropped.filter((id) => id === ENDED_CHECKS);
       await deleteDropped(context, { ...stored, dropped }, call).catch(() => undefined);
@@ -95,6 +97,7 @@ export async function deployOnOpen(
     // again.
     await deleteDropped(context, stored, call).catch(() => undefined);
     await buildIndexes(context, stored, declared, options);
+    await repairBigints(context, call).catch(postpone);
     for (const index of stored.indexes) {
       if (declared.some(({ name }) => name === index.name))
         await addMissingEntries(context, index, options).catch(postpone);
@@ -144,6 +147,7 @@ export async function deployAll(context: Context, options: BuildOptions): Promis
   stored = await migrate(context, stored, options);
   await deleteDropped(context, stored, call);
   await buildIndexes(context, stored, stored.indexes, options);
+  await repairBigints(context, call);
   for (const index of stored.indexes) await addMissingEntries(context, index, options);
 }
 

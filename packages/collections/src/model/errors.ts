@@ -76,6 +76,9 @@ export function messageOf(error: unknown): string {
 
 /** A user's value for a message: quoted, so that it stays text, and shortened. */
 export function show(value: unknown): string {
-  const text = typeof value === "number" ? String(value) : (JSON.stringify(value) ?? "undefined");
+  const isNumeric = typeof value === "number" || typeof value === "bigint";
+  const replacer = (_: string, part: unknown): unknown =>
+    typeof part === "bigint" ? `${part}n` : part;
+  const text = isNumeric ? String(value) : (JSON.stringify(value, replacer) ?? "undefined");
   return text.length > 200 ? `${text.slice(0, 200)}…` : text;
 }

@@ -3,16 +3,24 @@
  * given paths are followed, since a recursive type has too many to list.
  */
 
-/** An indexed value as it is stored. A date is its ISO string. */
-export type Scalar = string | number | boolean;
+import type { TemporalValue } from "@titan/kv-common";
 
-export type Leaf = Scalar | Date;
+/** An indexed value as a key holds it. A date is its ISO string, and most bigints are numbers. */
+export type Scalar = string | number | bigint | boolean;
+
+/** The dates and times that an index sorts. */
+export type Time = Date | TemporalValue<"Instant" | "PlainDate" | "PlainDateTime" | "PlainTime">;
+
+export type Leaf = Scalar | Time;
+
+/** What a primary key can be. */
+export type PrimaryKey = Exclude<Leaf, boolean>;
 
 export type Child<T, Step> = unknown extends T
   ? unknown
   : Step extends `${infer Name}[]`
     ? Element<Child<T, Name>>
-    : T extends Leaf | readonly unknown[]
+    : T extends Leaf | Uint8Array | TemporalValue | readonly unknown[]
       ? undefined
       : Step extends keyof T
         ? T[Step]
@@ -34,7 +42,7 @@ export type Suggested<T, IsNested = false, Name = keyof T> = Name extends `${str
     : never;
 export type Ending<T, IsNested> = T extends Leaf
   ? ""
-  : T extends readonly unknown[]
+  : T extends Uint8Array | TemporalValue | readonly unknown[]
     ? never
     : IsNested extends true
       ? never
@@ -54,10 +62,10 @@ export type FieldPath<T, Path> = Path extends unknown
     : Path
   : never;
 
-/** The members of the union `Path` that can be a primary key: required strings and numbers. */
+/** The members of the union `Path` that can be a primary key: required fields of such a type. */
 export type Keys<T, Path> = Path extends `${string}[]${string}`
   ? never
-  : (unknown extends At<T, Path> ? string : At<T, Path>) extends string | number
+  : (unknown extends At<T, Path> ? string : At<T, Path>) extends PrimaryKey
     ? Path
     : never;
 
@@ -67,17 +75,7 @@ export type KeyPath<T, Path> = [Keys<T, Path>] extends [never]
   : Path;
 
 export type KeyValue<T, Path> = string extends Path
-  ? string | number
-  : Extract<FieldValue<T, never, Path>, string | number>;
-
-/** `T` after a round trip through JSON, which turns dates into strings. */
-export type AsJson<T> = T extends Date
-  ? string
-  : T extends Scalar
-    ? T
-    : // An array type is resolved lazily, which a recursive type needs. Tuples keep their shape.
-      [T, number] extends [readonly (infer Item)[], T[keyof T & "length"]]
-      ? AsJson<Item>[]
-      : T extends object
-        ? { [Name in keyof T]: AsJson<T[Name]> }
-        : T;
+  ? PrimaryKey
+  : unknown extends At<T, Path>
+    ? PrimaryKey
+    : Extract<At<T, Path>, PrimaryKey>;

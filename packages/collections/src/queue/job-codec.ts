@@ -1,30 +1,26 @@
 /** Turns jobs into JSON and back. The schema's output is stored, so defaults are set once. */
 import {
   attempt,
-  conform,
-  formatPath,
-  type JsonPath,
+  hasNotes,
+  readJson,
+  readWithSchema,
   SchemaEncoder,
   type StandardSchema,
+  stringifyJson,
 } from "@titan/kv-common";
 import { CollectionError } from "../model/errors.js";
 import { addedPaths, valueAt } from "../records/codec/added-values.js";
-import { toJsonData } from "../records/codec/json-data.js";
-
-type Json = { readonly text: string };
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
 export class JobCodec {
   readonly #schema: StandardSchema | undefined;
-  readonly #encoder: SchemaEncoder<Json> | undefined;
+  readonly #encoder: SchemaEncoder | undefined;
 
   constructor(schema: StandardSchema | undefined) {
-    const toData = (job: unknown): unknown => toJsonData(job, ["job"]);
-    const write = (job: unknown): Json => ({ text: JSON.stringify(toData(job)) });
     this.#schema = schema;
-    this.#encoder = schema && new SchemaEncoder(schema, { toData, write }, "the job");
+    this.#encoder = schema && new SchemaEncoder(schema, "the job");
   }
 
   /** @throws TypeError if the job does not fit the schema, or would not read back */
@@ -32,7 +28,7 @@ export class JobCodec {
     this.#encoder?.checkCodecs(job);
     const text =
       this.#encoder === undefined
-        ? JSON.stringify(toJsonData(job, ["job"], refuseConversion))
+        ? stringifyJson(job)
         : this.#encoder.encode(this.#encoder.parse(job)).json.text;
     return encoder.encode(text);
   }
@@ -40,8 +36,9 @@ export class JobCodec {
   /** @throws CollectionError `COLLECTION_DECODE_FAILED` */
   decode(value: Uint8Array): unknown {
     try {
-      const data: unknown = JSON.parse(decoder.decode(value));
-      return this.#schema === undefined ? data : conform(this.#schema, data);
+      const text = decoder.decode(value);
+      const data = readJson(text);
+      return this.#schema === undefined ? data : readWithSchema(this.#schema, data, hasNotes(text));
     } catch (cause) {
       const message = `the job cannot be read: ${String(cause)}`;
       throw new CollectionError("COLLECTION_DECODE_FAILED", message, { cause });
@@ -56,24 +53,18 @@ export class JobCodec {
     const schemaEncoder = this.#encoder;
     if (schemaEncoder === undefined) return undefined;
     return attempt(() => {
-      const data: unknown = JSON.parse(decoder.decode(value));
+      const data = readJson(decoder.decode(value));
       const job = this.decode(value);
       if (addedPaths(data, job).length === 0) return undefined;
-      const output: unknown = JSON.parse(schemaEncoder.encode(job).json.text);
+      const output = schemaEncoder.encode(job).json.data;
       const added = addedPaths(data, output);
       for (const path of added) {
         const parent = valueAt(data, path.slice(0, -1)) as object;
         Reflect.set(parent, path.at(-1) as string, valueAt(output, path));
       }
-      const completed = encoder.encode(JSON.stringify(data));
+      const completed = encoder.encode(stringifyJson(data));
       this.decode(completed);
       return added.length === 0 ? undefined : completed;
     });
   }
-}
-
-function refuseConversion(value: object, path: JsonPath): never {
-  throw new TypeError(
-    `${formatPath(path)}: this ${value.constructor?.name ?? "object"} would not read back from JSON; convert it, or give the queue a schema that does`,
-  );
 }

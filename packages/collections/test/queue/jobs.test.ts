@@ -47,15 +47,17 @@ test("jobs can be validated by schemas of other libraries", async () => {
 test("a job can be any JSON value, and a value that would not round-trip is refused", async () => {
   const { db } = await manualStore();
   const queue = await openQueue(db, "q");
-  const jobs = [null, 0, "", false, "\ud800", { a: ["😀"] }];
+  const jobs = [null, 0, "", false, "\ud800", { a: ["😀"] }, 1n, [Buffer.of(1)]];
   for (const job of jobs) await queue.add(job);
-  for (const job of [undefined, NaN, 1n, new Map(), { at: new Date() }, [Buffer.of(1)], () => {}])
-    await expect(queue.add(job)).rejects.toThrow(/^job.*JSON/);
-  const dates = await openQueue(db, "q", { schema: z.date() });
-  await expect(dates.add(new Date())).rejects.toThrow("the job would not read back");
+  for (const job of [undefined, NaN, new Map(), () => {}])
+    await expect(queue.add(job)).rejects.toThrow("JSON cannot represent");
+  const links = await openQueue(db, "q", { schema: z.instanceof(URL) });
+  await expect(links.add(new URL("https://example.com"))).rejects.toThrow(
+    "the job would not read back",
+  );
   const typed = await openQueue(db, "q", { schema: unchecked<{ at: Date }>() });
   await typed.add({ at: new Date(0) });
-  expect((await drain(queue)).jobs()).toEqual([...jobs, { at: new Date(0).toJSON() }]);
+  expect((await drain(queue)).jobs()).toEqual([...jobs, { at: new Date(0) }]);
 });
 
 test("a job of a newer schema fails in an older worker, blocks no other, and keeps its fields", async () => {

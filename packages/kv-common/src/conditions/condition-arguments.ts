@@ -10,8 +10,11 @@
  */
 import { isDeepStrictEqual, types } from "node:util";
 import { checkOptions, isRecord, reasonOf } from "@titan/platform";
+import { isDeepEqual } from "../values/deep-equal.js";
+import { toJsonData } from "../values/json-data.js";
 import { encodeJson, jsonText } from "../values/json-values.js";
-import { attempt } from "../values/value-parts.js";
+import { keptTypeOf, sortableText } from "../values/kept-types.js";
+import { attempt, typeNameOf } from "../values/value-parts.js";
 import type { ResolvedCodec } from "../values/values.js";
 import {
   ComparedValue,
@@ -138,7 +141,7 @@ function onEntryValue(operand: unknown, context: ConditionContext): Condition {
     const read = decoded(stored, codec);
     if (
       read !== undefined &&
-      isDeepStrictEqual(
+      isDeepEqual(
         read,
         attempt(() => codec.decode(exact.value)),
       )
@@ -156,6 +159,8 @@ function onValue(
   roundsFractions: boolean,
 ): OnValue {
   const { codec } = context;
+  if (isOrdering(operator) && (codec.kind === "json" || codec.kind === "schema"))
+    checkSortable(operand, operator);
   if (codec.kind === "schema" && isOrdering(operator))
     return onBound(operand, operator, codec, roundsFractions);
   const value = context.encode(operand);
@@ -181,6 +186,12 @@ function onValue(
     throw new TypeError(`"${operator}" compares numbers, strings or dates only`);
   const refine: Refine = (_bytes, _order, stored) => compareValues(decoded(stored, codec), operand);
   return { ...onBytes, refine };
+}
+
+/** Refuses a bound of a kept type whose JSON does not sort as its values do. */
+function checkSortable(bound: unknown, operator: Comparison): void {
+  if (typeof bound !== "object" || !keptTypeOf(bound) || sortableText(bound) !== undefined) return;
+  throw new TypeError(`"${operator}" cannot compare this ${typeNameOf(bound)}`);
 }
 
 /**
@@ -220,7 +231,7 @@ function onBound(
   try {
     // The schema may convert the bound's type, such as "5" to 5. A change within the type, such as
     // rounding, is ignored because it would move the bound.
-    value = encodeJson(typeof output === typeof bound ? bound : output);
+    value = encodeBound(typeof output === typeof bound ? bound : output);
   } catch (cause) {
     const message = `"${operator}" compares JSON numbers or strings only: ${reasonOf(cause)}`;
     throw new TypeError(message, { cause });
@@ -228,11 +239,16 @@ function onBound(
   const refine: Refine = (_bytes, order, stored) => {
     if (!Number.isNaN(order)) return order;
     const read = stored.once("output", () =>
-      attempt(() => new ComparedValue({ value: encodeJson(decoded(stored, codec)) })),
+      attempt(() => new ComparedValue({ value: encodeBound(decoded(stored, codec)) })),
     );
     return read?.compareJson(value) ?? order;
   };
   return { ...onJson(value, operator, roundsFractions), refine };
+}
+
+/** A schema's output may be of any class, which is then compared by its `toJSON`. */
+function encodeBound(bound: unknown): Uint8Array {
+  return encodeJson(toJsonData(bound, "converted"));
 }
 
 /** Gives 0 if reading `stored` and writing it back would store `operand`. */

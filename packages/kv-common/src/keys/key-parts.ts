@@ -47,13 +47,48 @@ function encodeNumber(value: number): string {
     const integer = `${value}`;
     return POSITIVE_HEADS[integer.length - 1] + integer;
   }
-  const digits = plainDecimal(Math.abs(value));
+  return encodeDecimal(plainDecimal(Math.abs(value)), value < 0);
+}
+
+/**
+ * Encodes a bigint so that it sorts among the numbers, and equals the number of the same value. The
+ * digits of a large number only approximate its value. So a bigint is written as the nearest number
+ * towards zero, with the difference as a fraction, which no number of that size has.
+ * @returns `undefined` if it has more than 999 digits
+ */
+export function encodeBigint(value: bigint): string | undefined {
+  const size = value < 0n ? -value : value;
+  if (size <= Number.MAX_SAFE_INTEGER) return encodeNumber(Number(value));
+  const shift = BigInt(size.toString(2).length - 53);
+  const rest = BigInt.asUintN(Number(shift), size);
+  const nearest = Number(size - rest);
+  if (!Number.isFinite(nearest))
+    return size < 10n ** 999n ? encodeDecimal(`${size}`, value < 0n) : undefined;
+  const fraction = rest === 0n ? "" : `.${`${rest}`.padStart(`${1n << shift}`.length, "0")}`;
+  return encodeDecimal(plainDecimal(nearest) + fraction, value < 0n);
+}
+
+/**
+ * The inverse of {@link encodeBigint}. @param part without its leading `#`
+ * @returns `undefined` if a number has the same part
+ */
+export function decodeBigint(part: string): bigint | undefined {
+  if (!part.startsWith("n:") || part.length < 18) return undefined;
+  const [whole = "", rest] = digitsOf(part.slice(2)).split(".");
+  const nearest = Number(whole);
+  const isNumber = nearest <= Number.MAX_SAFE_INTEGER || rest === undefined;
+  if (Number.isFinite(nearest) && isNumber) return undefined;
+  const size = rest === undefined ? BigInt(whole) : BigInt(nearest) + BigInt(rest);
+  return part.endsWith("~") ? -size : size;
+}
+
+function encodeDecimal(digits: string, isNegative: boolean): string {
   const point = digits.indexOf(".");
   const length = point < 0 ? digits.length : point;
   const letter = Math.min(length, LENGTHS.length) - 1;
   const rest = length < LENGTHS.length ? digits : `${String(length).padStart(3, "0")}${digits}`;
   // The final "~" makes -1 sort after -1.5.
-  if (value < 0) return `#n:${NEGATIVE_LENGTHS[letter]}${invert(rest)}~`;
+  if (isNegative) return `#n:${NEGATIVE_LENGTHS[letter]}${invert(rest)}~`;
   return POSITIVE_HEADS[letter] + rest;
 }
 
@@ -79,6 +114,11 @@ export function decodeScalar(part: string): string | number | boolean {
       String.fromCharCode(Number.parseInt(hex, 16)),
     );
   }
+  return body.endsWith("~") ? -Number(digitsOf(body)) : Number(digitsOf(body));
+}
+
+/** The absolute value of an encoded number, as text. */
+function digitsOf(body: string): string {
   const digits = body.slice(/^[zA]/.test(body) ? 4 : 1);
-  return body.endsWith("~") ? -Number(invert(digits.slice(0, -1))) : Number(digits);
+  return body.endsWith("~") ? invert(digits.slice(0, -1)) : digits;
 }

@@ -11,6 +11,7 @@ import { warnOnce } from "@titan/platform/portable-checks";
 import { formatPath, type JsonPath } from "../values/json-path.js";
 import { featuresOf } from "../values/libraries/structure.js";
 import type { StandardSchema } from "../values/standard-schema.js";
+import { parseJson } from "../values/typed-json.js";
 import { attempt, hasParts, isSameJson } from "../values/value-parts.js";
 import { checkEncodedFields, hiddenEncodedField } from "./encoded-fields.js";
 import { type ItemTrace, traceItems } from "./item-identity.js";
@@ -53,7 +54,7 @@ interface Merged {
  */
 export function mergeUpdate(update: Update): unknown {
   const { stored, next, read, shown, indexed = [], trace, schema } = update;
-  const seen: unknown = shown ? JSON.parse(shown) : read(stored);
+  const seen: unknown = shown ? parseJson(shown) : read(stored);
   if (isSameJson(stored, seen)) return next;
   const identities = trace && traceItems(trace, seen, next);
   const movable = identities && movableItems(stored, seen, identities);

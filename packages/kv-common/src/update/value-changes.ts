@@ -1,22 +1,21 @@
 /**
  * Keeps `update` and `increment` from damaging the value that they change.
  *
- * An update must not drop the fields that its schema hides, or round a 64-bit integer. An increment
- * must not produce a number that its view can no longer read.
+ * An update must not drop the fields that its schema hides. An increment must not
+ * produce a number that its view can no longer read.
  */
 
 import { reasonOf } from "@titan/platform";
 import { toLatin1 } from "../keys/key-span.js";
-import { formatPath, type JsonPath } from "../values/json-path.js";
+import { stringifyJson } from "../values/json-data.js";
 import { decodeJson, encodeJson } from "../values/json-values.js";
 import { storedKindsAt } from "../values/libraries/stored-kinds.js";
+import { asDeclared } from "../values/schema-types.js";
 import { attempt } from "../values/value-parts.js";
 import type { ResolvedCodec } from "../values/values.js";
 import { type ItemPlaces, placesIn } from "./item-identity.js";
 import { mergeUpdate } from "./merge-update.js";
 
-const LONG_INTEGER = /(?:^|[:,[\s])-?\d{16}/;
-const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 const DECIMAL = /^-?(?:0|[1-9][0-9]*)$/;
 const MAX_COUNTER_BYTES = String(Number.MIN_SAFE_INTEGER).length;
 
@@ -62,7 +61,7 @@ export function noteArgument(
  * The bytes that an `update` from `old` to `next` stores. What a schema hid from the caller's
  * function, such as the fields and values of a newer program, is kept.
  * @param result what the function returned, which `next` encodes
- * @throws TypeError if the update would round a stored integer or lose such data
+ * @throws TypeError if the update would lose such data
  */
 export function completeUpdate(
   codec: ResolvedCodec<unknown>,
@@ -71,21 +70,20 @@ export function completeUpdate(
   shown?: Shown,
   result?: unknown,
 ): Uint8Array {
-  if (old === undefined || codec.kind === "bytes" || codec.kind === "custom") return next;
+  const { schema } = codec;
+  if (old === undefined || schema === undefined) return next;
   const rewrite = (bytes: Uint8Array): Uint8Array =>
     encodeChange(codec, bytes, codec.decode(bytes));
-  const { schema } = codec;
-  const seen = schema && (shown?.bytes ?? attempt(() => rewrite(old)));
-  let complete = next;
-  if (schema && seen && Buffer.compare(seen, old) !== 0) {
-    const read = (value: unknown): unknown => decodeJson(rewrite(encodeJson(value)));
-    const text = JSON.stringify(decodeJson(seen));
-    const trace = shown?.places && { places: shown.places, result, output: codec.decode(next) };
-    const versions = { stored: decodeJson(old), shown: text, next: decodeJson(next) };
-    complete = encodeJson(mergeUpdate({ ...versions, read, trace, schema }));
-  }
-  checkIntegers(toLatin1(old), complete);
-  return complete;
+  const seen = shown?.bytes ?? attempt(() => rewrite(old));
+  if (seen === undefined || Buffer.compare(seen, old) === 0) return next;
+  const read = (value: unknown): unknown => decodeJson(rewrite(encodeJson(value)));
+  const trace = shown?.places && { places: shown.places, result, output: codec.decode(next) };
+  const versions = {
+    stored: asDeclared(schema, decodeJson(old)),
+    shown: stringifyJson(decodeJson(seen)),
+    next: decodeJson(next),
+  };
+  return encodeJson(mergeUpdate({ ...versions, read, trace, schema }));
 }
 
 /**
@@ -126,28 +124,4 @@ export function checkCounter(codec: ResolvedCodec<unknown>, sum: number): void {
 export function constrainsCounters({ kind, schema }: ResolvedCodec<unknown>): boolean {
   if (schema === undefined) return kind === "custom";
   return storedKindsAt(schema, []).some((stored) => stored !== "other");
-}
-
-/**
- * Refuses an update that would store a rounded form of a long integer in `oldText`. Programs in
- * other languages store 64-bit integers, which `JSON.parse` rounds.
- */
-function checkIntegers(oldText: string, next: Uint8Array): void {
-  if (!LONG_INTEGER.test(oldText)) return;
-  const rounded = new Map<unknown, string>();
-  for (const [token] of oldText.matchAll(STRING_OR_NUMBER)) {
-    const isLong = token.length >= 16 && DECIMAL.test(token);
-    if (isLong && String(Number(token)) !== token) rounded.set(Number(token), token);
-  }
-  const visit = (value: unknown, path: JsonPath): void => {
-    const exact = rounded.get(value);
-    if (exact !== undefined) {
-      const place = formatPath(path) || "the value";
-      throw new TypeError(`${place}: update() would round the stored integer ${exact}`);
-    }
-    if (typeof value !== "object" || value === null) return;
-    const parts = Array.isArray(value) ? value.entries() : Object.entries(value);
-    for (const [name, part] of parts) visit(part, [...path, name]);
-  };
-  if (rounded.size > 0) visit(decodeJson(next), []);
 }

@@ -4,28 +4,34 @@
  * A schema turns an *input*, such as an ISO string, into an *output*, such as a `Date`. A write may
  * be given either, since programs write back what they have read, so each field's own schema
  * decides which of the two a value is. The output is stored, so defaults are computed only once. It
- * must *read back*: the schema has to turn the stored JSON into the same output again.
+ * must *read back*: the schema has to turn the stored JSON into the same output again. Types are
+ * noted only if plain JSON would not read back.
  *
  * A *codec* here is a two-way transform of zod (see `zod-codecs.ts`). A *fallback* is what a schema
  * returns in place of an invalid value, as zod's `catch` does.
  */
 
+import { type Json, toJson, toJsonData } from "./json-data.js";
 import { featuresOf } from "./libraries/structure.js";
 import { mapFields, outputOf } from "./schema-fields.js";
 import { SchemaInputs } from "./schema-inputs.js";
+import { asDeclared, declaresKeptTypes } from "./schema-types.js";
 import { conform, type StandardSchema } from "./standard-schema.js";
-import { contentOf, hasSymbol, isSameJson } from "./value-parts.js";
+import { parseJson } from "./typed-json.js";
+import {
+  attempt,
+  contentOf,
+  findChangedType,
+  hasSymbol,
+  isPlainData,
+  isSameJson,
+} from "./value-parts.js";
 import { checkUnambiguous, isAmbiguous, storedForm, storedFormOfRead } from "./zod-codecs.js";
 
-/** How the caller writes JSON. The first two methods throw for a value that JSON would damage. */
-export interface JsonWriter<Json> {
-  toData(value: unknown): unknown;
-  write(value: unknown): Json;
-  /** The JSON of an output that is known to read back exactly, which needs no further check. */
-  writeExact?(output: unknown): Json | undefined;
-}
+/** Converts an output to the value that is written as JSON. */
+type ToStored = (output: unknown) => unknown;
 
-export interface Encoded<Json> {
+export interface Encoded {
   readonly json: Json;
   /** What a read returns. */
   readonly output: unknown;
@@ -34,18 +40,16 @@ export interface Encoded<Json> {
 /** A transform whose second application changes the value again, such as `n => n * 2`. */
 export class UnstableTransform extends TypeError {}
 
-export class SchemaEncoder<Json extends { readonly text: string }> {
+export class SchemaEncoder {
   readonly #schema: StandardSchema;
-  readonly #writer: JsonWriter<Json>;
   readonly #noun: string;
   readonly #inputs: SchemaInputs;
 
   /** @param noun names the value in errors */
-  constructor(schema: StandardSchema, writer: JsonWriter<Json>, noun: string) {
+  constructor(schema: StandardSchema, noun: string) {
     this.#schema = schema;
-    this.#writer = writer;
     this.#noun = noun;
-    this.#inputs = new SchemaInputs(schema, (value) => writer.toData(value));
+    this.#inputs = new SchemaInputs(schema);
   }
 
   /**
@@ -86,7 +90,7 @@ export class SchemaEncoder<Json extends { readonly text: string }> {
    * Such a field is known to be an output.
    * @returns undefined if `stored` has no ambiguous field
    */
-  encodeUntouched(value: unknown, stored: unknown): Encoded<Json> | undefined {
+  encodeUntouched(value: unknown, stored: unknown): Encoded | undefined {
     const inputs = new Map<string, unknown>();
     // An item may have moved within its array.
     const keyOf = (name: string, output: unknown): string =>
@@ -105,7 +109,7 @@ export class SchemaEncoder<Json extends { readonly text: string }> {
   }
 
   /** As `encode`, for what a read has returned. */
-  encodeRead(output: unknown): Encoded<Json> {
+  encodeRead(output: unknown): Encoded {
     return this.encode(output, storedFormOfRead);
   }
 
@@ -113,7 +117,7 @@ export class SchemaEncoder<Json extends { readonly text: string }> {
    * Encodes an output as its own JSON, or else with each codec's field in its stored form.
    * @throws TypeError unless the result reads back
    */
-  encode(output: unknown, formOf: typeof storedForm = storedForm): Encoded<Json> {
+  encode(output: unknown, formOf: typeof storedForm = storedForm): Encoded {
     try {
       return this.encodeAsIs(output);
     } catch (error) {
@@ -122,10 +126,10 @@ export class SchemaEncoder<Json extends { readonly text: string }> {
     }
   }
 
-  encodeAsIs(output: unknown): Encoded<Json> {
-    const json = this.#writer.writeExact?.(output);
-    const encoded = json === undefined ? this.encodeBy(output, (value) => value) : { json, output };
+  encodeAsIs(output: unknown): Encoded {
     const { hasCodec, hasFallback } = featuresOf(this.#schema);
+    // The field of a codec is stored as the codec encodes it rather than with a note.
+    const encoded = this.encodeBy(output, (value) => value, !hasCodec);
     // The JSON may only seem to read back, because a fallback such as the current time equals the
     // output by chance. So the fields with codecs are checked one by one.
     if (hasCodec && hasFallback && !Object.is(this.#mapCodecs(output, storedForm), output))
@@ -135,19 +139,46 @@ export class SchemaEncoder<Json extends { readonly text: string }> {
 
   /**
    * Converts an output with `toStored`, writes it as JSON, and checks the JSON by reading it again.
-   * @throws TypeError unless reading the result and storing it again gives the same JSON
+   * @throws TypeError unless reading the result and storing it again gives the same JSON and types
    */
-  encodeBy(given: unknown, toStored: (output: unknown) => unknown): Encoded<Json> {
-    const json = this.#writer.write(toStored(given));
+  encodeBy(given: unknown, toStored: ToStored, notesTypes: boolean = true): Encoded {
+    const stored = toStored(given);
+    const whole = toJson(stored, "converted");
+    const check = (json: Json): Encoded => ({
+      json,
+      output: this.#readBack(json, whole, given, toStored),
+    });
+    if (whole.isPlain) return check(whole);
+    const asPlain = (): Encoded => check(toJson(stored, "plain"));
+    if (!notesTypes) return asPlain();
+    const plain = declaresKeptTypes(this.#schema) ? undefined : attempt(asPlain);
+    if (plain !== undefined) return plain;
+    return check({ ...toJson(asDeclared(this.#schema, toJsonData(whole.data))), isPlain: false });
+  }
+
+  /** The data that would be stored for what a read has returned. It validates only if it has to. */
+  toData(output: unknown): unknown {
+    const { hasCodec } = featuresOf(this.#schema);
+    const isDeclared = declaresKeptTypes(this.#schema);
+    const isKnown = !hasCodec && (isDeclared || isPlainData(output));
+    const encoded = isKnown ? undefined : attempt(() => this.encodeRead(output));
+    const data = encoded?.json.data ?? toJsonData(output, "converted");
+    return isDeclared ? asDeclared(this.#schema, data) : data;
+  }
+
+  /** Returns the output for `json`, which must be stored again as `expected`. */
+  #readBack(json: Json, expected: Json, given: unknown, toStored: ToStored): unknown {
     try {
-      const output = conform(this.#schema, JSON.parse(json.text));
+      const output = conform(this.#schema, parseJson(json.text));
+      const change = expected.isPlain ? undefined : findChangedType(given, output);
+      if (change !== undefined) throw new TypeError(change);
       const again = toStored(output);
-      if (JSON.stringify(again) === json.text) return { json, output };
-      if (isSameJson(this.#writer.toData(again), JSON.parse(json.text))) return { json, output };
+      if (expected.isPlain && attempt(() => JSON.stringify(again)) === json.text) return output;
+      if (isSameJson(toJsonData(again, "converted"), expected.data)) return output;
     } catch (cause) {
       const reason = cause instanceof Error ? cause.message : String(cause);
       const advice =
-        "the schema must accept its own output as JSON, or convert it with a zod codec (those of zod/mini are not supported)";
+        "the schema must accept its own output, or convert it with a zod codec (those of zod/mini are not supported)";
       throw new TypeError(`${this.#noun} would not read back: ${reason}; ${advice}`, { cause });
     }
     throw new UnstableTransform(

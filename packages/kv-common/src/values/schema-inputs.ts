@@ -4,20 +4,18 @@
  * and converted field by field. A field's schema is also run on a plain imitation of an object, to
  * tell whether it accepts that object or merely coerces it.
  */
+import { toJsonData } from "./json-data.js";
 import { featuresOf, reverse, unwrapped } from "./libraries/structure.js";
 import { mapFields, outputOf } from "./schema-fields.js";
 import { conform, type StandardSchema } from "./standard-schema.js";
-import { attempt, hasParts, isPlainData, mapParts } from "./value-parts.js";
+import { attempt, findChangedType, hasParts, isPlainData, mapParts } from "./value-parts.js";
 import { isSame } from "./zod-codecs.js";
 
 export class SchemaInputs {
   readonly #schema: StandardSchema;
-  readonly #convert: (value: unknown) => unknown;
 
-  /** @param convert gives a value as JSON data, or throws if JSON would damage it */
-  constructor(schema: StandardSchema, convert: (value: unknown) => unknown) {
+  constructor(schema: StandardSchema) {
     this.#schema = schema;
-    this.#convert = convert;
   }
 
   /**
@@ -25,15 +23,27 @@ export class SchemaInputs {
    * from a read is converted to an input first.
    */
   parse(value: unknown, wasRead: boolean): unknown {
-    try {
-      return conform(this.#schema, wasRead ? this.#toInput(value) : value);
-    } catch (refusal) {
-      const output =
-        outputOf(this.#schema, wasRead ? this.#toData(value) : this.#toInput(value)) ??
-        outputOf(this.#schema, wasRead ? value : this.#toData(value));
-      if (output === undefined) throw refusal;
-      return output;
+    const given = (): unknown => value;
+    const input = (): unknown => this.#toInput(value);
+    const data = (): unknown => this.#toData(value);
+    let refusal: unknown;
+    for (const toForm of wasRead ? [input, data, given] : [given, input, data]) {
+      let form: unknown;
+      let output: unknown;
+      try {
+        form = toForm();
+        output = conform(this.#schema, form);
+      } catch (error) {
+        refusal ??= error;
+        continue;
+      }
+      // A date does not fit `z.string()`, although its JSON does. An instance of a class does fit
+      // an object's schema, which copies its fields.
+      const change = findChangedType(convertedParts(value, form), output, hasParts);
+      if (change === undefined) return output;
+      throw refusal ?? new TypeError(change);
     }
+    throw refusal;
   }
 
   /** Whether some field has an output that its schema would refuse, or replace by a fallback. */
@@ -56,7 +66,8 @@ export class SchemaInputs {
   #toInput(value: unknown): unknown {
     if (isPlainInput(this.#schema, value)) return this.#toData(value);
     return mapFields(this.#schema, withoutUndefined(value), (wrapped, part) => {
-      if (wrapped === undefined || isPlainInput(wrapped, part)) return this.#toData(part);
+      if (wrapped === undefined) return part;
+      if (isPlainInput(wrapped, part)) return this.#toData(part);
       const field = unwrapped(wrapped);
       return this.#inputOf(field, part) ?? (takes(field, part) ? part : this.#toData(part));
     });
@@ -72,8 +83,15 @@ export class SchemaInputs {
   }
 
   #toData(value: unknown): unknown {
-    return attempt(() => this.#convert(value)) ?? value;
+    return attempt(() => toJsonData(value, "plain")) ?? value;
   }
+}
+
+/** `value` without the parts that `form` has unchanged, since the schema may convert those as it likes. */
+function convertedParts(value: unknown, form: unknown): unknown {
+  if (value === form || form === undefined) return undefined;
+  if (!hasParts(value) || !hasParts(form)) return value;
+  return mapParts(value, (part, name) => convertedParts(part, form[name]));
 }
 
 /**

@@ -7,19 +7,17 @@
  * the schema has to turn it into the same output again.
  */
 import { isDeepStrictEqual } from "node:util";
-import { decodeJson, stringifyJson } from "./json-values.js";
+import { decodeJson } from "./json-values.js";
 import { featuresOf, reverse } from "./libraries/structure.js";
-import {
-  type Encoded,
-  type JsonWriter,
-  SchemaEncoder,
-  UnstableTransform,
-} from "./schema-encoder.js";
+import { type Encoded, SchemaEncoder, UnstableTransform } from "./schema-encoder.js";
+import { asDeclared, declaresKeptTypes, readWithSchema } from "./schema-types.js";
 import { conform, type StandardSchema } from "./standard-schema.js";
+import { hasNotes, parseJson, readJson } from "./typed-json.js";
 import { attempt } from "./value-parts.js";
 import { isSame } from "./zod-codecs.js";
 
-type Json = { readonly text: string };
+/** Only the text is needed here. */
+type Stored = { readonly json: Pick<Encoded["json"], "text">; readonly output: unknown };
 
 /**
  * Whether `value` contains a class instance without `toJSON`. The JSON writer may refuse such an
@@ -31,8 +29,8 @@ function hasInstance(value: unknown): boolean {
   return !isLiteral || Object.values(value).some(hasInstance);
 }
 
-export function decodeWithSchema(schema: StandardSchema, bytes: Uint8Array): unknown {
-  return conform(schema, decodeJson(bytes));
+export function decodeWithSchema(schema: StandardSchema, text: string): unknown {
+  return readWithSchema(schema, readJson(text), hasNotes(text));
 }
 
 interface Encoding {
@@ -48,20 +46,20 @@ interface Encoding {
 }
 
 export function encodingWithSchema(schema: StandardSchema): Encoding {
-  const writer: JsonWriter<Json> = {
-    toData: (value) => JSON.parse(stringifyJson(value)),
-    write: (value) => ({ text: stringifyJson(value) }),
-    // The schema may rebuild what JSON cannot hold, such as an instance of a class.
-    writeExact: (output) =>
-      attempt(() => {
-        const text = JSON.stringify(output);
-        return isDeepStrictEqual(conform(schema, JSON.parse(text)), output) ? { text } : undefined;
-      }),
-  };
-  const encoder = new SchemaEncoder(schema, writer, "it");
+  const encoder = new SchemaEncoder(schema, "it");
+  // The schema may rebuild what the encoder refuses, such as an instance without public fields.
+  const exactly = (output: unknown): Stored | undefined =>
+    attempt(() => {
+      const { hasCodec, hasFallback } = featuresOf(schema);
+      if (declaresKeptTypes(schema) || (hasCodec && hasFallback)) return undefined;
+      const text = JSON.stringify(output);
+      const isExact = isDeepStrictEqual(conform(schema, JSON.parse(text)), output);
+      return isExact ? { json: { text }, output } : undefined;
+    });
+  const asIs = (output: unknown): Stored => exactly(output) ?? encoder.encodeAsIs(output);
   // Reverses the whole schema at once. Collections reverse field by field because of their indexes,
   // but plain values have no indexes.
-  const reversed = (output: unknown): Encoded<Json> | undefined =>
+  const reversed = (output: unknown): Stored | undefined =>
     attempt(() => encoder.encodeBy(output, (whole) => reverse(schema, whole)));
 
   /**
@@ -69,23 +67,23 @@ export function encodingWithSchema(schema: StandardSchema): Encoding {
    * read back as JSON. It tries the output's own JSON first, then reverses the whole schema, and
    * finally reverses the codec of each field.
    */
-  function encodeConverted(value: unknown, parsed?: unknown): Encoded<Json> {
-    const exact = attempt(() => hasInstance(value) && writer.writeExact?.(value));
+  function encodeConverted(value: unknown, parsed?: unknown): Stored {
+    const exact = attempt(() => hasInstance(value) && exactly(value));
     const output = exact ? value : attempt(() => encoder.parse(value, true));
     return (
-      attempt(() => encoder.encodeAsIs(output)) ??
+      attempt(() => asIs(output)) ??
       reversed(value) ??
       (parsed === undefined ? undefined : reversed(parsed)) ??
       encoder.encode(parsed ?? output ?? encoder.parse(value))
     );
   }
 
-  function encode(value: unknown): Encoded<Json> {
+  function encode(value: unknown): Stored {
     if (encoder.holdsOutput(value)) return encodeConverted(value);
     let parsed: unknown;
     try {
       parsed = conform(schema, value);
-      return encoder.encodeAsIs(parsed);
+      return asIs(parsed);
     } catch (error) {
       if (error instanceof UnstableTransform) return encoder.encode(parsed);
       const converted = encodeConverted(value, parsed);
@@ -100,12 +98,12 @@ export function encodingWithSchema(schema: StandardSchema): Encoding {
     encode(value) {
       const { text } = encode(value).json;
       // A value that was stored as a whole output reads back as given, so it is not ambiguous.
-      if (featuresOf(schema).hasCodec && !isSame(reverse(schema, value), JSON.parse(text)))
+      if (featuresOf(schema).hasCodec && !isSame(reverse(schema, value), parseJson(text)))
         encoder.checkCodecs(value);
       return Buffer.from(text, "utf8");
     },
     encodeUntouched(value, old) {
-      const encoded = encoder.encodeUntouched(value, decodeJson(old));
+      const encoded = encoder.encodeUntouched(value, asDeclared(schema, decodeJson(old)));
       return encoded && Buffer.from(encoded.json.text, "utf8");
     },
     checkUpdate: (value) => encoder.refuseSymbols(value),

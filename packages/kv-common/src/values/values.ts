@@ -2,13 +2,16 @@
  * The `values` option of stores, clients and views. `resolveValues` turns each of its forms (a name
  * such as "json", a schema, a serializer or a codec) into one codec between values and bytes.
  */
-import { isDeepStrictEqual, TextDecoder } from "node:util";
+import { TextDecoder } from "node:util";
 import { isBytes, reasonOf } from "@titan/platform";
-import { formatPath, type JsonPath } from "./json-path.js";
-import { decodeJson, encodeJson, stringifyJson } from "./json-values.js";
+import { isDeepEqual } from "./deep-equal.js";
+import { stringifyJson, toJson } from "./json-data.js";
+import { decodeJson, encodeJson } from "./json-values.js";
+import type { TemporalValue } from "./kept-types.js";
 import { decodeWithSchema, encodingWithSchema } from "./schema-values.js";
 import { isStandardSchema, type StandardSchema } from "./standard-schema.js";
-import { attempt, hasParts } from "./value-parts.js";
+import { readJson } from "./typed-json.js";
+import { attempt, findChangedType } from "./value-parts.js";
 import type { Mixed } from "./written-types.js";
 
 /**
@@ -32,9 +35,18 @@ export interface ValueSerializer<V = unknown> {
   parse(text: string): V;
 }
 
-/** What `JSON.parse` can give. */
+/** What `"json"` can read: JSON, with dates, bigints, bytes and Temporal's values at any depth. */
 export type JsonValue =
-  string | number | boolean | null | readonly JsonValue[] | { readonly [name: string]: JsonValue };
+  | string
+  | number
+  | boolean
+  | null
+  | Date
+  | bigint
+  | Uint8Array
+  | TemporalValue
+  | readonly JsonValue[]
+  | { readonly [name: string]: JsonValue };
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -80,18 +92,10 @@ export const bytesValues: ValueCodec<Uint8Array> = builtIn("bytes", {
 });
 
 const anyJson = builtIn("json", { encode: encodeJson, decode: decodeJson });
-/**
- * JSON that warns of dates and buffers, which do not read back. `jsonValues()` does not warn by
- * itself, because a program's codec that wraps it may convert them back.
- */
-const warningJson = builtIn("json", {
-  encode: (value) => Buffer.from(stringifyJson(value, true), "utf8"),
-  decode: decodeJson,
-});
 
 /**
- * Values as JSON text. Refuses, at any depth, what would not read back: `NaN`, a `Set`, a function,
- * `undefined` in an array. `toJSON` is applied, and fields that are `undefined` are omitted. The
+ * Values as JSON text that keeps dates, bigints, bytes and Temporal's values. Refuses, at any depth,
+ * what would not read back: `NaN`, a `Set`, a `URL`. Fields that are `undefined` are omitted. The
  * type parameter is not checked: `new TitanClient({ values: jsonValues<User>() })`.
  */
 export function jsonValues<V = JsonValue>(): ValueCodec<V> {
@@ -154,16 +158,24 @@ export interface ResolvedCodec<V> extends ValueCodec<V> {
   readonly encodeUntouched?: (value: unknown, old: Uint8Array) => Uint8Array | undefined;
 }
 
-/** The codec that `option` names. @param warns whether plain JSON reports what it converts */
-export function resolveValues(option: ValuesOption, warns = true): ResolvedCodec<unknown> {
+/**
+ * JSON as other programs write it: it applies `toJSON`, and keeps no types. It is for data from which
+ * the programs of different releases must compute the same.
+ */
+export const plainJsonValues: ResolvedCodec<unknown> = {
+  kind: "json",
+  name: "json",
+  encode: (value) => Buffer.from(toJson(value, "standard").text, "utf8"),
+  decode: (bytes) => JSON.parse(decoder.decode(bytes)),
+};
+
+/** The codec that `option` names. */
+export function resolveValues(option: ValuesOption): ResolvedCodec<unknown> {
   if (option === "string") return { ...stringValues, kind: "bytes", decodeText: (text) => text };
   if (option === "bytes") return { ...bytesValues, kind: "bytes" };
   // The global `JSON` is treated as "json". As a serializer, it would store a `Map` as `{}`.
-  if (option === "json" || option === JSON) {
-    const decodeText = (text: string): unknown => JSON.parse(text);
-    const encodeText = (value: unknown): string => stringifyJson(value, warns);
-    return { ...(warns ? warningJson : anyJson), kind: "json", decodeText, encodeText };
-  }
+  if (option === "json" || option === JSON)
+    return { ...anyJson, kind: "json", decodeText: readJson, encodeText: stringifyJson };
   // Schemas are tested before codecs, because zod's have `encode` and `decode` too.
   if (isStandardSchema(option)) {
     return {
@@ -171,7 +183,7 @@ export function resolveValues(option: ValuesOption, warns = true): ResolvedCodec
       schema: option,
       name: `JSON that fits the ${option["~standard"].vendor} schema`,
       ...encodingWithSchema(option),
-      decode: (bytes) => decodeWithSchema(option, bytes),
+      decode: (bytes) => decodeWithSchema(option, decoder.decode(bytes)),
     };
   }
   if (hasMethods<AnyValueCodec>(option, "encode", "decode")) {
@@ -179,7 +191,7 @@ export function resolveValues(option: ValuesOption, warns = true): ResolvedCodec
       (method) => Reflect.get(option[method], CODEC) as "string" | "bytes" | "json" | undefined,
     );
     if (name === undefined || name !== other) return isolated(option);
-    return { ...resolveValues(name, warns), name: option.name };
+    return { ...resolveValues(name), name: option.name };
   }
   if (hasMethods<ValueSerializer>(option, "stringify", "parse")) return serialized(option);
   throw new TypeError(
@@ -230,43 +242,13 @@ function serialized(serializer: ValueSerializer): ResolvedCodec<unknown> {
       const read = readBack(text);
       // This check runs getters that the serializer may have skipped. Their errors must not fail
       // the write.
-      const loss = attempt(() => findEmptied(value, read, [], new Set()));
+      const loss = attempt(() => findChangedType(value, read));
       if (loss !== undefined) throw new TypeError(`${loss}; ${SERIALIZER_ADVICE}`);
       return utf8ToBytes(text);
     },
     decode: (bytes) => decodeText(decoder.decode(bytes)),
     decodeText,
   };
-}
-
-/**
- * Describes the first part of `given` that was read back as `{}`, if any. superjson does that to
- * built-in objects that it does not know, such as an `ArrayBuffer`.
- */
-function findEmptied(
-  given: unknown,
-  read: unknown,
-  path: JsonPath,
-  visited: Set<unknown>,
-): string | undefined {
-  if (typeof given !== "object" || given === null || visited.has(read)) return undefined;
-  visited.add(read);
-  const isCollection = (one: unknown): one is Iterable<unknown> =>
-    one instanceof Map || one instanceof Set;
-  if (isCollection(given) && isCollection(read))
-    return findEmptied([...given], [...read], path, visited);
-  if (!hasParts(read) || "toJSON" in given) return undefined;
-  if (!hasParts(given)) {
-    if (!isDeepStrictEqual(read, {}) || Reflect.get(given, "size") === 0) return undefined;
-    return `${formatPath(path) || "the value"}: the serializer reads this ${kindOf(given)} back as {}`;
-  }
-  for (const [name, part] of Object.entries(given)) {
-    if (typeof part !== "object") continue;
-    const step = Array.isArray(given) ? Number(name) : name;
-    const loss = findEmptied(part, read[name], [...path, step], visited);
-    if (loss !== undefined) return loss;
-  }
-  return undefined;
 }
 
 /**
@@ -304,7 +286,7 @@ export function checkUntouched(argument: unknown, decode: () => unknown): void {
   const fresh = decode();
   // If two fresh decodings differ from each other, decoding is not deterministic, so a difference
   // from the argument proves nothing.
-  if (isDeepStrictEqual(argument, fresh) || !isDeepStrictEqual(fresh, decode())) return;
+  if (isDeepEqual(argument, fresh) || !isDeepEqual(fresh, decode())) return;
   throw new TypeError("the update() callback changed its argument but did not return it");
 }
 

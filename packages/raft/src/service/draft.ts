@@ -7,7 +7,7 @@
  * cost of both is proportional to the changes, not to the size of the state.
  */
 
-import { jsonValues } from "@titan/kv-common";
+import { plainJsonValues } from "@titan/kv-common";
 import { reasonOf } from "@titan/platform";
 
 type Container = Record<string, unknown>;
@@ -21,7 +21,6 @@ interface Change {
 /** Stands in for a deleted field until the commit, so that a rollback keeps the order of fields. */
 const ABSENT = Symbol("absent");
 const INDEX = /^(?:0|[1-9]\d*)$/;
-const json = jsonValues<unknown>();
 
 export class Draft<State> {
   readonly state: State;
@@ -141,7 +140,7 @@ export class Draft<State> {
     const target = this.#targets.get(value);
     if (target !== undefined && displaced.delete(target)) return target;
     try {
-      return json.decode(json.encode(value));
+      return plainJsonValues.decode(plainJsonValues.encode(value));
     } catch (cause) {
       throw new TypeError(`state field ${JSON.stringify(key)}: ${reasonOf(cause)}`, { cause });
     }

@@ -2,6 +2,7 @@
 
 import { inspect } from "node:util";
 import {
+  plainJsonValues,
   type ResolvedCodec,
   resolveValues,
   type StandardSchema,
@@ -206,7 +207,9 @@ function reachable(name: string, address: unknown): string {
 
 function codecOf(name: "state" | "command" | "result", { codecs }: AnyOptions) {
   try {
-    return resolveValues(codecs?.[name] ?? "json", false);
+    const codec = resolveValues(codecs?.[name] ?? "json");
+    // A member of an earlier release would read a stored date as a string, and so diverge.
+    return codec.kind === "json" ? plainJsonValues : codec;
   } catch {
     throw new TypeError(`codecs.${name} must be a schema, or have encode and decode functions`);
   }

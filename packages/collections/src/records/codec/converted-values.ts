@@ -1,32 +1,45 @@
 /**
- * Refuses objects whose JSON would mislead. That of Temporal's values has a varying number of digits
- * or a local time, so it does not sort by time. That of an instance lacks its private fields.
+ * Refuses an indexed value that a schema stores as a string which does not sort as the values do.
+ * The digits of a bigint do not, and the JSON of some Temporal types has a varying number of digits
+ * or a local time.
  */
-import { formatPath, type JsonPath } from "@titan/kv-common";
-import { kindOf } from "@titan/platform/portable-checks";
-import { toFieldPath } from "../../format/path-steps.js";
+import { attempt, codecsAt, keptTypeOf, type StandardSchema, untyped } from "@titan/kv-common";
+import { Field } from "../../format/field-paths.js";
+import { stepsOf } from "../../format/path-steps.js";
 
-const UNSORTED = ["Temporal.Instant", "Temporal.ZonedDateTime", "Temporal.Duration"];
+const UNSORTED = ["Instant", "ZonedDateTime", "Duration"];
 
-/** For a collection without a schema, which would read the value back as its JSON. */
-export function refuseUnreadable(value: object, path: JsonPath): void {
-  if (!("toJSON" in value)) {
-    throw new TypeError(
-      `${formatPath(path) || "the record"}: JSON cannot represent ${value.constructor?.name}, which has methods or accessors; give it a toJSON method, or store a plain copy`,
-    );
-  }
-  if (!kindOf(value).startsWith("Temporal.")) return;
-  throw new TypeError(
-    `${formatPath(path)}: this ${kindOf(value)} would not read back from JSON; convert it, for example to its epochMilliseconds, or give the collection a schema that does`,
-  );
-}
-
-/** For a collection whose schema reads the value back. */
-export function refuseUnsorted(value: object, path: JsonPath, indexed: readonly string[]): void {
-  if (!UNSORTED.includes(kindOf(value))) return;
-  const field = toFieldPath(path).replace(/(\[\])+$/, "");
-  if (!indexed.includes(field)) return;
-  throw new TypeError(
-    `${formatPath(path)}: an index would not sort the JSON of a ${kindOf(value)} by time; store it as a number, such as its epochMilliseconds`,
-  );
+/** Returns a check of a record's stored data, given the schema's output for it. */
+export function unsortedCheck(
+  schema: StandardSchema,
+  paths: readonly string[],
+): (data: unknown, output: unknown) => void {
+  const checked = paths.map((path) => {
+    // Queries check the order of a codec's field, and can still look up its exact values.
+    const hasCodec = codecsAt(schema, stepsOf(path)).length > 0;
+    return {
+      path,
+      field: new Field(path, path),
+      types: hasCodec ? UNSORTED : [...UNSORTED, "bigint"],
+    };
+  });
+  return (data, output) => {
+    for (const { path, field, types } of checked) {
+      const valuesIn = (record: unknown): unknown[] => attempt(() => field.valuesIn(record)) ?? [];
+      for (const value of valuesIn(output).flat()) {
+        const name = keptTypeOf(value)?.name ?? "";
+        if (!types.includes(name)) continue;
+        const texts: unknown[] = [untyped(value), Object(value).toJSON?.()];
+        if (
+          !valuesIn(data)
+            .flat()
+            .some((stored) => texts.includes(stored))
+        )
+          continue;
+        throw new TypeError(
+          `${path}: an index would not sort the string that the schema stores for this ${name}; declare the field as a bigint or an Instant, without a conversion, or store a number`,
+        );
+      }
+    }
+  };
 }

@@ -3,10 +3,9 @@
  * reads an older record's "7" as 7. Writing that record back with `put` would add a second record
  * instead of replacing the first.
  */
-import { attempt } from "@titan/kv-common";
+import { attempt, isSameJson, toJsonData } from "@titan/kv-common";
 import { keyOf, type Layout } from "../../format/layout.js";
 import { show } from "../../model/errors.js";
-import { toJsonData } from "./json-data.js";
 
 interface KeyWriter {
   /** The stored form of a key, if it has a codec. */
@@ -34,8 +33,8 @@ export class KeyCheck {
    */
   check(id: string, storedKey: unknown, record: unknown): void {
     const key = this.keyIn(record);
-    if (key === storedKey) return;
-    if (attempt(() => toJsonData(this.#writer.toStored(key))) === storedKey) return;
+    if (isSameJson(key, storedKey)) return;
+    if (attempt(() => toJsonData(this.#writer.toStored(key), "plain")) === storedKey) return;
     const writtenId = attempt(() => this.#writer.idOf(record)) ?? id;
     if (writtenId === id) return;
     throw new TypeError(

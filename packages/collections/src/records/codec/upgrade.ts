@@ -10,7 +10,7 @@
  * and the check of a migration all use this function, through `MigratingCodec.upgrade`.
  */
 
-import { attempt, isSameJson, type JsonPath } from "@titan/kv-common";
+import { attempt, isSameJson, type JsonPath, stringifyJson, toJsonData } from "@titan/kv-common";
 import { isRecord } from "@titan/platform";
 import { fieldsReadBy } from "../../format/conditions.js";
 import { type IndexLayout, keyOf, type Layout } from "../../format/layout.js";
@@ -18,8 +18,6 @@ import type { ListedMigration } from "../../format/migration-list.js";
 import { pathsAlong, toFieldPath } from "../../format/path-steps.js";
 import { CollectionError, messageOf, show } from "../../model/errors.js";
 import type { ComputedFields } from "./computed-fields.js";
-import { refuseUnreadable } from "./converted-values.js";
-import { copyParsed, toJsonData } from "./json-data.js";
 import { mergeOutput } from "./merge-output.js";
 import type { EncodedRecord, RecordCodec } from "./record-codec.js";
 
@@ -45,10 +43,10 @@ export function upgrade(how: Upgrade, stored: object, id: string): EncodedRecord
   let suspects = migrations;
   try {
     if (migrations.length === 0) return complete(how, stored, id);
-    let data = copyParsed(stored);
+    let data = toJsonData(stored);
     for (const migration of migrations) {
       suspects = [migration];
-      data = apply(migration, data);
+      data = apply(migration, data, how.codec.hasSchema);
     }
     suspects = migrations;
     return completeMigrated(how, data, id);
@@ -59,10 +57,10 @@ export function upgrade(how: Upgrade, stored: object, id: string): EncodedRecord
   }
 }
 
-function apply({ up }: ListedMigration, record: unknown): unknown {
+function apply({ up }: ListedMigration, record: unknown, hasSchema: boolean): unknown {
   const result: unknown = up(record);
   if (isRecord(result) && !(result instanceof Promise))
-    return toJsonData(result, [], refuseUnreadable);
+    return toJsonData(result, hasSchema ? "converted" : "exact");
   if (result instanceof Promise) result.catch(() => undefined);
   throw new TypeError("it must return the new record, and cannot be asynchronous");
 }
@@ -120,7 +118,7 @@ function withOutput(
     if (output === undefined) continue;
     // An index needs its defaults, even if some other field differs at each read.
     if ((adds === isIndexed && !isMigrated) || isSameJson(codec.toData(output), asRead))
-      return { id, data: merged, text: JSON.stringify(merged), output };
+      return { id, data: merged, text: stringifyJson(merged), output };
   }
   return undefined;
 }

@@ -1,8 +1,8 @@
 /**
  * Converts between the two forms that a zod codec can give a primary key, such as the stored 7 and
- * the "u_7" that reads return.
+ * the "u_7" that reads return. It also gives a key its declared type, such as a date.
  */
-import { attempt, codecsAt, conform } from "@titan/kv-common";
+import { attempt, codecsAt, conform, keyAsDeclared } from "@titan/kv-common";
 import type { Context } from "./context.js";
 
 /** Both functions return a key as it is if it has no exact counterpart. */
@@ -21,8 +21,13 @@ export function keyForms(context: Context): KeyForms {
 
 function createForms({ codec, layout }: Context): KeyForms {
   const convert = codec.queryConverter([layout.keyPath]);
-  if (convert === undefined) return { toStored: (key) => key, toRead: (stored) => stored };
-  const codecs = codecsAt(codec.schema, layout.keyPath.split("."));
+  const { schema } = codec;
+  const steps = layout.keyPath.split(".");
+  if (convert === undefined) {
+    const toRead = (key: unknown): unknown => (schema ? keyAsDeclared(schema, steps, key) : key);
+    return { toStored: (key) => key, toRead };
+  }
+  const codecs = codecsAt(schema, steps);
   const toStored = (key: unknown): unknown => attempt(() => convert(0, key, false)) ?? key;
   const toRead = (stored: unknown): unknown => {
     const outputs = codecs.map((one) => attempt(() => conform(one, stored)));

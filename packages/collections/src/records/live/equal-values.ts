@@ -1,16 +1,17 @@
 /** Compares the values of a live query, so that an equal one is not delivered again. */
-import { isDate } from "@titan/kv-common";
+import { isDate, isSameJson, keptTypeOf } from "@titan/kv-common";
 
 /** A value may have cycles, so those that are nested more deeply count as different. */
 const MAX_DEPTH = 64;
 
 /**
- * Compares values deeply. Two instances of a class other than `Date` count as different, since
- * their state may be private.
+ * Compares values deeply. Two instances of a class count as different, since their state may be
+ * private, unless it is a kept type such as `Date`.
  */
 export function isSameValue(a: unknown, b: unknown, depth: number = 0): boolean {
   if (Object.is(a, b)) return true;
   if (isDate(a) && isDate(b)) return a.getTime() === b.getTime();
+  if (keptTypeOf(a) !== undefined) return isSameJson(a, b);
   if (!isPlain(a) || !isPlain(b) || depth === MAX_DEPTH) return false;
   const names = Object.keys(a);
   if (Array.isArray(a) !== Array.isArray(b) || names.length !== Object.keys(b).length) return false;
@@ -59,6 +60,7 @@ function partsOf(value: object): unknown[] | undefined {
     return parts;
   }
   const tag = String(Reflect.get(value, Symbol.toStringTag));
+  if (tag === "Uint8Array") return [tag, (value as Uint8Array).join()];
   if (tag === "Map" || tag === "Set") return [tag, ...(value as Iterable<unknown>)];
   return tag.startsWith("Temporal.") ? [tag, JSON.stringify(value)] : undefined;
 }

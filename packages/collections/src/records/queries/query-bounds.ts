@@ -11,6 +11,7 @@ import {
   classifyError,
   codecsAt,
   IF_GRANTED,
+  keptTypeOf,
   schemasAt,
   storedKindsAt,
   type TransactionRange,
@@ -38,6 +39,8 @@ const TYPES = new Map([
   ["#s:", { kind: "string", plural: "strings or dates" }],
 ]);
 const STORED_DATE = /^#s:\d{4}-\d\d-\d\d(t[\d:.]+(z|[+-][\d:]+)?)?(#|$)/i;
+const STORED_INSTANT = /^#s:[\d-]{10}T[\d:]{8}\.\d{9}Z/i;
+const STORED_MILLISECONDS = /^#s:[\d-]{10}T[\d:]{8}\.\d{3}Z/i;
 const DATE_TEXT = /\d{4}-\d\d|\d\d:\d\d|\d[./]\d{4}|\d \d{4}/;
 /**
  * Matches an ISO timestamp or a prefix of one, optionally followed by high characters such as `~`
@@ -241,6 +244,11 @@ async function misreadsDates(
   isDeletion: boolean,
 ): Promise<boolean> {
   const text = String(jsonOf(value));
+  // Within one millisecond, the text of a date sorts after those of all instants.
+  const type = keptTypeOf(value)?.name;
+  const other = type === "Date" ? STORED_INSTANT : type === "Instant" && STORED_MILLISECONDS;
+  if (other && parts.some((part) => other.test(part))) return true;
+  if (type !== undefined && type !== "Date") return false;
   if (ISO_BOUND.test(text) && !(isDeletion && /Z$|-\d$/.test(text))) return false;
   if (/\d{4}/.test(text) && !Number.isNaN(Date.parse(text)))
     return misplacesDate(querying, plan, name, text, isDeletion);

@@ -13,9 +13,11 @@ import {
   contentOf,
   EXPECT,
   hasParts,
+  parseJson,
   placesIn,
   type StandardSchema,
   schemasAt,
+  stringifyJson,
 } from "@titan/kv-common";
 import { fieldsReadBy } from "../../format/conditions.js";
 import { kindOf } from "../../format/key-values.js";
@@ -147,13 +149,14 @@ function describeArgument(given: unknown): string {
   return `an instance of ${type?.name ?? "a class"}${advice}`;
 }
 
-/** Copies arrays, plain objects and dates, which the caller may reuse while the call waits its turn. */
+/** Copies arrays, plain objects, dates and bytes, which the caller may reuse while the call waits its turn. */
 function deepCopy(value: unknown, ancestors: readonly unknown[] = []): unknown {
   if (typeof value !== "object" || value === null || ancestors.includes(value)) return value;
   const copy = (part: unknown): unknown => deepCopy(part, [...ancestors, value]);
   if (Array.isArray(value)) return value.map(copy);
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype === Date.prototype) return new Date(value as Date);
+  if (value instanceof Uint8Array) return Uint8Array.prototype.slice.call(value);
   if (prototype !== Object.prototype) return value;
   return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, copy(part)]));
 }
@@ -182,7 +185,7 @@ async function updateRecord(
     // If the decoded record serializes to the stored text, the schema has stripped nothing, so
     // nothing has to be merged back.
     const needsMerge = codec.hasSchema && patched === undefined && before !== text;
-    const shown = needsMerge ? attempt(() => JSON.stringify(codec.toData(old))) : text;
+    const shown = needsMerge ? attempt(() => stringifyJson(codec.toData(old))) : text;
     const places = needsMerge ? placesIn(old) : undefined;
     let next = await change(old);
     if (next === undefined) {
@@ -221,7 +224,7 @@ async function updateRecord(
         // their stored form.
         const kept = untouchedFields(
           context,
-          JSON.parse(update.shown),
+          parseJson(update.shown),
           codec.toData(encoded.output),
         );
         if (kept.length === 0) throw error;
@@ -266,10 +269,9 @@ function valuesAt(data: unknown, steps: readonly string[]): unknown {
 }
 
 /**
- * A text that shows whether a callback has changed the record. JSON is faster than `contentOf`, but
- * it refuses bigints and shows maps and sets as empty objects.
+ * A text that shows whether a callback has changed the record. The stored text is faster than
+ * `contentOf`, but a schema's output may have none.
  */
 function fingerprintOf(record: unknown): string {
-  const json = attempt(() => JSON.stringify(record));
-  return json === undefined || json.includes("{}") ? contentOf(record) : json;
+  return attempt(() => stringifyJson(record ?? null)) ?? contentOf(record);
 }

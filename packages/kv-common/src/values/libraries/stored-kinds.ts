@@ -14,7 +14,7 @@ import {
 import { partOf } from "./structure.js";
 
 /**
- * A date is stored as a `string`, and `other` is null, an object or an array. `unknown` may be any
+ * A date counts as a `string` and a bigint as a `number`, as in an index, and `other` is null, an object or an array. `unknown` may be any
  * kind. `derived` says that a transform of an enclosing object may compute the field, and
  * `converted` that the schema may store another value than it was given, such as in lower case.
  */
@@ -36,6 +36,7 @@ const SCALARS = new Map<unknown, StoredKind>([
   ["date", "string"],
   ["Date", "string"],
   ["number", "number"],
+  ["bigint", "number"],
   ["boolean", "boolean"],
   ["null", "other"],
   ["undefined", "other"],

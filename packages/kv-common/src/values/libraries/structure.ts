@@ -5,6 +5,7 @@
  * A *codec* here is a two-way transform of zod, such as between milliseconds and a `Date`. A
  * *fallback* is what a schema returns in place of an invalid value, as zod's `catch` does.
  */
+import { toJsonData } from "../json-data.js";
 import { conform, isStandardSchema, type StandardSchema } from "../standard-schema.js";
 import { attempt } from "../value-parts.js";
 import { type Definition, definitionOf, isFrom, isZod4, type Schema } from "./definitions.js";
@@ -66,7 +67,7 @@ export function usesOwnFallback(schema: Schema | undefined, value: unknown): boo
   if (schema === undefined || !hasOwnFallback(schema)) return false;
   const def = definitionOf(schema);
   // A program's transform may change its argument, so each validation gets a copy.
-  const read = (one: Schema): unknown => conform(one, structuredClone(value));
+  const read = (one: Schema): unknown => conform(one, copyOf(value));
   const accepts = (one: Schema): boolean => attempt(() => [read(one)]) !== undefined;
   if (value === null && (def.type === "nullable" || def.type === "nullish")) return false;
   if ("catchValue" in def && def.innerType && !accepts(def.innerType)) return true;
@@ -75,11 +76,15 @@ export function usesOwnFallback(schema: Schema | undefined, value: unknown): boo
     // and see whether that is returned.
     const marker = Symbol();
     const marked: Definition = { ...def, fallback: marker };
-    if (marked["~run"]?.({ value: structuredClone(value) }, {}).value === marker) return true;
+    if (marked["~run"]?.({ value: copyOf(value) }, {}).value === marker) return true;
   }
   if (def.in && def.out && usesOwnFallback(def.out, read(def.in))) return true;
   const inner = [def.innerType, def.wrapped, def.schema, def.in, def.pipe?.[0]] as unknown[];
   return usesOwnFallback(inner.find(isStandardSchema) ?? branchesOf(schema).find(accepts), value);
+}
+
+function copyOf(value: unknown): unknown {
+  return attempt(() => toJsonData(value)) ?? value;
 }
 
 /** Whether this is the schema that an object of zod 3 has for all fields that it does not declare. */
