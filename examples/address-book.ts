@@ -11,16 +11,12 @@ import { z } from "zod";
 
 const open = async () => (await import("@titan/bitcask")).Bitcask.open("./address-book");
 
-const isoDate = z.codec(z.iso.datetime(), z.date(), {
-  decode: (text) => new Date(text),
-  encode: (date) => date.toISOString(),
-});
 const Contact = z.object({
   id: z.string().default(() => crypto.randomUUID()),
   name: z.string().min(1),
   email: z.email().toLowerCase(),
   groups: z.array(z.string()).default([]),
-  added: isoDate.default(() => new Date()),
+  added: z.date().default(() => new Date()),
 });
 
 export async function openAddressBook() {

@@ -60,7 +60,7 @@ test("fields that the schema does not name are kept and converted, at any depth"
     [{ $numberDouble: "1.5E+300" }, 1.5e300],
     [{ $numberDecimal: "19.90" }, "19.90"],
     [{ $binary: { base64: "/w==", subType: "00" } }, "/w=="],
-    [{ at: { $date: { $numberLong: "0" } } }, { at: "1970-01-01T00:00:00.000Z" }],
+    [{ at: { $date: { $numberLong: "0" } } }, { at: new Date(0) }],
     [null, null],
   ];
   const list = JSON.stringify(values.map(([exported]) => exported));
