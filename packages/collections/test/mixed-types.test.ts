@@ -49,6 +49,13 @@ test.each([
   },
 );
 
+test("a number is refused as a bound on digits that lie among other text", async () => {
+  const { db } = await holding("10");
+  const things = await openCollection(db, "c", OPTIONS);
+  await things.putMany(["", "on request"].map((at) => ({ id: `with ${at}`, at })));
+  await expect(things.by.at.count({ gte: 5 })).rejects.toMatchObject(REFUSAL);
+});
+
 test("a type declared by another union variant can be queried, and deleting by it spares other types", async () => {
   const { db } = await holding(1);
   const schema = z.union([

@@ -87,6 +87,12 @@ type Row = {
 const hasTypeOf = (column: string, value: unknown): string =>
   `typeof(${column}) in (${typeof value === "string" ? "'text'" : "'integer', 'real'"})`;
 
+/** No string here is another form of a number, so only bounds of two types are refused. */
+function hasTwoTypes(query: Record<string, unknown>): boolean {
+  const bounds = [...Object.keys(OPERATORS), "startsWith"].flatMap((name) => query[name] ?? []);
+  return new Set(bounds.map((one) => typeof one)).size > 1;
+}
+
 class Oracle {
   readonly db = new SQL.Database();
 
@@ -141,22 +147,6 @@ class Oracle {
     return result?.values.flat() ?? [];
   }
 
-  /**
-   * Whether the bounds have two types, or one that their column lacks while values of another type
-   * lie between them.
-   */
-  isMistyped(columns: readonly string[], query: Record<string, unknown>): boolean {
-    const bounds = [...Object.keys(OPERATORS), "startsWith"].flatMap((name) => query[name] ?? []);
-    if (new Set(bounds.map((one) => typeof one)).size > 1) return true;
-    if (bounds.length === 0 || query["startsWith"] !== undefined) return false;
-    const { prefix, condition, hasNulls } = query;
-    const where = hasTypeOf(columns[(prefix as Value[]).length]!, bounds[0]);
-    return (
-      this.select(columns, { ...query, filter: undefined, isUntyped: true }).length > 0 &&
-      this.select(columns, { prefix: [], condition, hasNulls, where }).length === 0
-    );
-  }
-
   select(columns: readonly string[], query: Record<string, unknown>): Row[] {
     const prefix = query["prefix"] as Value[];
     const next = columns[prefix.length];
@@ -169,7 +159,7 @@ class Oracle {
       if (query[name] === null) where.push(`${next} is not null`);
       if (query[name] === undefined || query[name] === null) continue;
       where.push(`${next} ${operator} ?`);
-      if (!query["isUntyped"]) where.push(hasTypeOf(next!, query[name]));
+      where.push(hasTypeOf(next!, query[name]));
       values.push(query[name]);
     }
     if (query["startsWith"] !== undefined) {
@@ -179,7 +169,6 @@ class Oracle {
       );
       values.push(query["startsWith"], query["startsWith"]);
     }
-    if (query["where"] !== undefined) where.push(query["where"] as string);
     if (query["condition"] !== undefined) where.push(query["condition"] as string);
     if (query["filter"] !== undefined) where.push("json_array_length(json, '$.tags') % 2 = 1");
     const order = [...columns, "id"].map((one) => (query["reverse"] ? `${one} desc` : one));
@@ -283,12 +272,9 @@ test.each(RUNS)("the $backend agrees with SQLite for seed $seed", async ({ backe
     if (below(3) === 0) query["filter"] = (one: Row) => one.tags.length % 2 === 1;
     const index = name === "id" ? reader : reader.by[name];
     const inSql = { ...query, condition: CONDITIONS[name], hasNulls };
-    if (oracle.isMistyped(columns, inSql)) {
-      // A handle that has seen the type before may instead answer that nothing matches.
-      const fresh = await open();
-      const checked = name === "id" ? fresh : fresh.by[name];
+    if (hasTwoTypes(query)) {
       for (const method of ["list", "count", "deleteMany"] as const)
-        await expect(checked[method](query)).rejects.toMatchObject({
+        await expect(index[method](query)).rejects.toMatchObject({
           code: "COLLECTION_NOT_INDEXABLE",
         });
       continue;

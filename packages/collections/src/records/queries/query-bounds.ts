@@ -383,21 +383,30 @@ async function heldInstead(
     return [];
   }
   const starts = [...TYPES.keys()].filter((other) => other !== type);
-  const parts = await Promise.all(starts.map((start) => partAt(querying, plan, start)));
+  // Text that stands for a number or a date begins with a digit, and ":" follows the digits.
+  const parts = await Promise.all(
+    starts.map((start) => partAt(querying, plan, start, true, start === "#s:" ? ":" : undefined)),
+  );
   return [last, ...parts].flatMap((part) =>
     part === undefined ? [] : [{ type: typeAt(part, ""), stored: decodeParts(part)[0] }],
   );
 }
 
-/** The first or last part after the plan's base that begins with `start`. */
+/** The first or last part after the plan's base that begins with `start`, and goes on with less than `before`. */
 async function partAt(
   querying: Querying,
   plan: QueryPlan,
   start: string,
   reverse = false,
+  before?: string,
 ): Promise<string | undefined> {
   const base = startOf(querying, plan) + plan.base;
-  const range = { prefix: base + start, reverse, limit: 1 };
+  const range = {
+    prefix: base + start,
+    ...(before && { lt: base + start + before }),
+    reverse,
+    limit: 1,
+  };
   const [found] = (await scanIfGranted(querying, range, plan)) ?? [];
   return found && SEPARATOR + found.key.slice(base.length).split(SEPARATOR)[1];
 }
