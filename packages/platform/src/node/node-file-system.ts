@@ -215,8 +215,8 @@ class NodeFileHandle implements FileHandle {
   #state: "dirty" | "synced" | "written-through" = "dirty";
   /** The same file, opened with `O_DSYNC`. */
   #durableDescriptor: number | undefined;
-  /** Writes in the thread pool that use that descriptor, which must stay open for them. */
-  #durableWrites = 0;
+  /** Writes in the thread pool. They may use that descriptor, which must stay open for them. */
+  #pooledWrites = 0;
   #canWriteThrough: boolean;
   /** The file's inode number when it was last read. */
   #inode: bigint | undefined;
@@ -254,28 +254,26 @@ class NodeFileHandle implements FileHandle {
     return this.#writeTo(this.#descriptor, chunk, position);
   }
 
-  async writeDurably(chunk: Uint8Array, position: number): Promise<void> {
-    this.#assertOpen();
-    const durable = this.#openDurable();
-    this.#durableWrites += 1;
-    try {
-      await this.#writeTo(durable ?? this.#descriptor, chunk, position);
-    } finally {
-      this.#durableWrites -= 1;
-      if (!this.#isOpen) this.#closeDurable();
-    }
-    if (durable === undefined) await this.sync();
+  writeDurably(chunk: Uint8Array, position: number): Promise<void> {
+    const durable = this.#isOpen ? this.#openDurable() : undefined;
+    const writing = this.#writeTo(durable ?? this.#descriptor, chunk, position);
+    return durable === undefined ? writing.then(() => this.sync()) : writing;
   }
 
   async #writeTo(descriptor: number, chunk: Uint8Array, position: number): Promise<void> {
     this.#assertOpen();
-    let done = 0;
-    while (done < chunk.length) {
-      const left = chunk.length - done;
-      const { bytesWritten } = await writeAsync(descriptor, chunk, done, left, position + done);
-      this.#state = "dirty";
-      assertProgress(bytesWritten);
-      done += bytesWritten;
+    this.#pooledWrites += 1;
+    try {
+      for (let done = 0; done < chunk.length; ) {
+        const left = chunk.length - done;
+        const { bytesWritten } = await writeAsync(descriptor, chunk, done, left, position + done);
+        this.#state = "dirty";
+        assertProgress(bytesWritten);
+        done += bytesWritten;
+      }
+    } finally {
+      this.#pooledWrites -= 1;
+      if (!this.#isOpen) this.#closeDurable();
     }
   }
 
@@ -354,7 +352,7 @@ class NodeFileHandle implements FileHandle {
   }
 
   #closeDurable(): void {
-    if (this.#durableWrites > 0) return;
+    if (this.#pooledWrites > 0) return;
     const descriptor = this.#durableDescriptor;
     this.#durableDescriptor = undefined;
     try {
