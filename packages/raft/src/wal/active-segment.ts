@@ -7,10 +7,10 @@
  */
 
 import type { WalContext } from "./context.js";
-import { encodeFrame, FRAME_HEADER_BYTES, frameBytes } from "./frame.js";
+import { encodeFrame, FRAME_OVERHEAD_BYTES, type FramedRecord } from "./frame.js";
 import type { WalHealth } from "./health.js";
 import type { FileHandle } from "./ports.js";
-import { recordBytes, type WalRecord } from "./record.js";
+import type { WalRecord } from "./record.js";
 import type { Segment, SegmentFiles } from "./segment-files.js";
 import { SEGMENT_HEADER_BYTES } from "./segment-header.js";
 import type { PreparedSegment } from "./segment-preparer.js";
@@ -19,9 +19,15 @@ import { StallWatch } from "./stall-watch.js";
 /** Buffers up to this size are kept for the next write. */
 const MAX_KEPT_BUFFER_BYTES = 4 * 1024 * 1024;
 
-/** A record with the segment and offset at which it is written. */
-export interface PlacedRecord {
-  readonly record: WalRecord;
+/** The records of one frame, and its `frameBytes`. */
+export interface Batch {
+  readonly records: readonly WalRecord[];
+  readonly bytes: number;
+}
+
+/** A frame with the segment and offset at which it is written. */
+export interface PlacedFrame {
+  readonly records: readonly FramedRecord[];
   readonly segment: number;
   readonly offset: number;
 }
@@ -38,8 +44,7 @@ export interface ActivePosition {
 /** Frames that have been encoded for the present end of the log. */
 interface Encoded {
   readonly bytes: Buffer;
-  readonly placed: readonly (readonly PlacedRecord[])[];
-  readonly sequence: number;
+  readonly frames: readonly PlacedFrame[];
   readonly digest: number;
 }
 
@@ -100,65 +105,48 @@ export class ActiveSegment {
   }
 
   /** Encodes one frame per batch, to be written next. They must fit {@link ActiveSegment.room}. */
-  encode(batches: readonly (readonly WalRecord[])[]): Encoded {
+  encode(batches: readonly Batch[]): Encoded {
     let total = 0;
-    for (const records of batches) total += frameBytes(records);
+    for (const batch of batches) total += batch.bytes;
     const bytes = this.#zeroed(total);
-    const placed: PlacedRecord[][] = [];
-    const segment = this.#segment;
-    let sequence = this.#sequence;
+    const frames: PlacedFrame[] = [];
     let digest = this.#digest;
-    let at = 0;
-    for (const records of batches) {
-      const unsyncedBytes = this.#offset + at - this.#syncedOffset;
-      digest = encodeFrame(bytes, at, records, {
-        sequence,
+    let offset = this.#offset;
+    for (const batch of batches) {
+      const frame = encodeFrame(bytes, offset - this.#offset, batch.records, {
+        bodyBytes: batch.bytes - FRAME_OVERHEAD_BYTES,
+        sequence: this.#sequence + frames.length,
         firstSegment: this.#firstSegment,
-        unsyncedBytes,
+        unsyncedBytes: offset - this.#syncedOffset,
         previousDigest: digest,
-        framesBefore: this.#framesBefore + placed.length,
-        salt: segment.salt,
+        framesBefore: this.#framesBefore + frames.length,
+        salt: this.#segment.salt,
       });
-      placed.push(placeRecords(records, segment.number, this.#offset + at + FRAME_HEADER_BYTES));
-      at += frameBytes(records);
-      sequence += 1;
+      frames.push({ records: frame.records, segment: this.#segment.number, offset });
+      digest = frame.digest;
+      offset += batch.bytes;
     }
-    return { bytes, placed, sequence, digest };
-  }
-
-  /** Writes encoded frames. @returns the milliseconds that it took */
-  async write(encoded: Encoded): Promise<number> {
-    this.#watch.begin("write");
-    try {
-      await this.#handle.write(encoded.bytes, this.#offset);
-      this.#advance(encoded);
-      return this.#watch.pendingMs;
-    } catch (error) {
-      throw this.#health.poison("write", this.#path(), error);
-    } finally {
-      this.#watch.end();
-    }
+    return { bytes, frames, digest };
   }
 
   /**
-   * Whether one call can write and sync. Such a call syncs only its own bytes, so all earlier bytes
-   * must already be synced.
+   * Writes encoded frames. If `isSyncNext`, the same call syncs them where it can. Such a call syncs
+   * only its own bytes, so all earlier bytes must already be synced.
+   * @returns the milliseconds that it took
    */
-  get canWriteDurably(): boolean {
-    return this.isSynced && this.#handle.writeDurably !== undefined;
-  }
-
-  /** Writes and syncs in one step. Requires {@link ActiveSegment.canWriteDurably}. */
-  async writeDurably(encoded: Encoded): Promise<number> {
-    this.#watch.begin("sync");
+  async write(encoded: Encoded, isSyncNext: boolean): Promise<number> {
+    const handle = this.#handle;
+    const syncs = isSyncNext && this.isSynced && handle.writeDurably !== undefined;
+    const action = syncs ? "sync" : "write";
+    this.#watch.begin(action);
     try {
-      await (this.#handle.writeDurably?.(encoded.bytes, this.#offset) ??
-        Promise.reject(new Error("assertion: the file can be written durably")));
+      if (syncs) await handle.writeDurably?.(encoded.bytes, this.#offset);
+      else await handle.write(encoded.bytes, this.#offset);
       this.#advance(encoded);
-      this.#syncedOffset = this.#offset;
+      if (syncs) this.#syncedOffset = this.#offset;
       return this.#watch.pendingMs;
     } catch (error) {
-      throw this.#health.poison("sync", this.#path(), error);
+      throw this.#health.poison(action, this.#path(), error);
     } finally {
       this.#watch.end();
     }
@@ -222,8 +210,8 @@ export class ActiveSegment {
 
   #advance(encoded: Encoded): void {
     this.#offset += encoded.bytes.length;
-    this.#framesBefore += encoded.placed.length;
-    this.#sequence = encoded.sequence;
+    this.#framesBefore += encoded.frames.length;
+    this.#sequence += encoded.frames.length;
     this.#digest = encoded.digest;
   }
 
@@ -238,17 +226,4 @@ export class ActiveSegment {
     }
     return this.#buffer.subarray(0, bytes).fill(0);
   }
-}
-
-function placeRecords(
-  records: readonly WalRecord[],
-  segment: number,
-  from: number,
-): PlacedRecord[] {
-  let offset = from;
-  return records.map((record) => {
-    const placed = { record, segment, offset };
-    offset += recordBytes(record);
-    return placed;
-  });
 }

@@ -5,7 +5,8 @@
  * written.
  */
 
-import type { ActiveSegment, PlacedRecord } from "./active-segment.js";
+import type { ActiveSegment, Batch, PlacedFrame } from "./active-segment.js";
+import { frameBytes } from "./frame.js";
 import type { WalHealth } from "./health.js";
 import type { ResolvedWalOptions } from "./options.js";
 import type { WalRecord } from "./record.js";
@@ -46,7 +47,7 @@ export interface AppendQueueDeps {
   readonly health: WalHealth;
   readonly options: ResolvedWalOptions;
   /** Applies written records to the state in memory. */
-  readonly onWritten: (placed: readonly PlacedRecord[]) => void;
+  readonly onWritten: (frames: readonly PlacedFrame[]) => void;
   /** Called when every accepted batch has been written or refused. */
   readonly onIdle: () => void;
 }
@@ -69,8 +70,7 @@ export class AppendQueue {
     return this.#queuedBytes;
   }
 
-  /** Queues a batch whose frame takes `bytes`. */
-  append(records: readonly WalRecord[], bytes: number, mustSync: boolean): Promise<AppendReceipt> {
+  append({ records, bytes }: Batch, mustSync: boolean): Promise<AppendReceipt> {
     return this.#enqueue(records, bytes, mustSync);
   }
 
@@ -92,17 +92,14 @@ export class AppendQueue {
    * Writes a batch at once, blocking. The queue must be idle.
    * @returns undefined, with nothing written, when the next segment is needed and not ready
    */
-  tryAppendSync(
-    records: readonly WalRecord[],
-    bytes: number,
-    mustSync: boolean,
-  ): AppendReceipt | undefined {
+  tryAppendSync(batch: Batch, mustSync: boolean): AppendReceipt | undefined {
+    const { bytes } = batch;
     const { active, options } = this.#deps;
     if (active.room < bytes && !this.#rotateSync()) return undefined;
-    const encoded = active.encode([records]);
+    const encoded = active.encode([batch]);
     const writeMs = active.writeSync(encoded);
     const syncMs = mustSync ? active.syncSync() : 0;
-    this.#deps.onWritten(encoded.placed[0] ?? []);
+    this.#deps.onWritten(encoded.frames);
     this.#prepareAhead();
     options.observer.onAppend?.({ bytes, batches: 1, writeMs, syncMs });
     return { bytes, isDurable: active.isSynced };
@@ -164,15 +161,11 @@ export class AppendQueue {
     const { batches, accepted } = collectBatches(items, active.room);
     const encoded = active.encode(batches);
     const mustSync = accepted.some((item) => item.mustSync);
-    let writeMs = 0;
-    let syncMs = 0;
-    if (mustSync && batches.length > 0 && active.canWriteDurably) {
-      syncMs = await active.writeDurably(encoded);
-    } else {
-      if (batches.length > 0) writeMs = await active.write(encoded);
-      if (mustSync) syncMs = await active.sync();
-    }
-    for (const placed of encoded.placed) this.#deps.onWritten(placed);
+    const ms = batches.length > 0 ? await active.write(encoded, mustSync) : 0;
+    // A write that has also synced counts as a sync.
+    const writeMs = active.isSynced ? 0 : ms;
+    const syncMs = mustSync && !active.isSynced ? await active.sync() : ms - writeMs;
+    this.#deps.onWritten(encoded.frames);
     this.#prepareAhead();
     const isDurable = active.isSynced;
     for (const item of accepted) item.resolve({ bytes: item.bytes, isDurable });
@@ -223,12 +216,16 @@ export class AppendQueue {
 /** Collects the items' records. An item whose late records throw is rejected. */
 function collectBatches(items: readonly Item[], room: number) {
   const accepted: Item[] = [];
-  const batches: (readonly WalRecord[])[] = [];
+  const batches: Batch[] = [];
   for (const item of items) {
     try {
-      const { records } = item;
-      const made = typeof records === "function" ? records(room) : records;
-      if (made !== undefined) batches.push(made);
+      const { records, bytes } = item;
+      if (typeof records === "function") {
+        const made = records(room);
+        batches.push({ records: made, bytes: frameBytes(made) });
+      } else if (records !== undefined) {
+        batches.push({ records, bytes });
+      }
       accepted.push(item);
     } catch (error) {
       item.reject(error);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { toLogIndex, toTerm } from "../core/ids.js";
-import { decodeFrame, encodeFrame, frameBytes, salvageRecordHeaders } from "./frame.js";
+import { decodeFrame, encodeFrame, FRAME_OVERHEAD_BYTES, frameBytes, salvageRecordHeaders } from "./frame.js";
 import { encodeRecord, recordBytes, type WalRecord } from "./record.js";
 
 const SALT = 0xdecade;
@@ -24,7 +24,8 @@ function entries(group: number, data: string): WalRecord {
 
 function frameOf(records: readonly WalRecord[]): Buffer {
   const frame = Buffer.alloc(frameBytes(records));
-  encodeFrame(frame, 0, records, { ...FRAME, salt: SALT });
+  const bodyBytes = frame.length - FRAME_OVERHEAD_BYTES;
+  encodeFrame(frame, 0, records, { ...FRAME, bodyBytes, salt: SALT });
   return frame;
 }
 

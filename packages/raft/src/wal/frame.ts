@@ -60,18 +60,21 @@ export function frameBytes(records: readonly WalRecord[]): number {
   return bytes;
 }
 
-/**
- * Writes a frame at `at`, into `frameBytes(records)` bytes that are zero.
- * @returns the commit digest, which the next frame has to name
- */
+/** A frame's records, and the commit digest, which the next frame has to name. */
+export interface FrameContent {
+  readonly records: readonly FramedRecord[];
+  readonly digest: number;
+}
+
+/** Writes a frame at `at`, into `frameBytes(records)` bytes that are zero. */
 export function encodeFrame(
   buffer: Buffer,
   at: number,
   records: readonly WalRecord[],
-  header: Omit<FrameHeader, "bodyBytes"> & { readonly salt: number },
-): number {
+  header: FrameHeader & { readonly salt: number },
+): FrameContent {
   writeU32(buffer, FRAME_MAGIC_WORD, at);
-  writeU32(buffer, frameBytes(records) - FRAME_OVERHEAD_BYTES, at + 4);
+  writeU32(buffer, header.bodyBytes, at + 4);
   writeU64(buffer, header.sequence, at + 8);
   writeU32(buffer, header.firstSegment, at + 16);
   writeU32(buffer, header.unsyncedBytes, at + 20);
@@ -81,13 +84,15 @@ export function encodeFrame(
   writeU32(buffer, crc, at + CRC_AT);
   let digest = foldChecksum(0, crc);
   let position = at + FRAME_HEADER_BYTES;
+  const framed: FramedRecord[] = [];
   for (const record of records) {
+    framed.push({ record, offset: position - at });
     digest = foldChecksum(digest, encodeRecord(buffer, record, position, header.salt));
     position += recordBytes(record);
   }
   writeU32(buffer, COMMIT_MAGIC_WORD, position);
   writeU32(buffer, digest, position + 4);
-  return digest;
+  return { records: framed, digest };
 }
 
 /** The header at the start of `buffer`, or `undefined` when it is not intact. */
@@ -106,10 +111,7 @@ export function decodeFrameHeader(buffer: Buffer, salt: number): FrameHeader | u
 }
 
 /** Decodes a frame and verifies every checksum. @returns a string that says why when it is bad */
-export function decodeFrame(
-  frame: Buffer,
-  salt: number,
-): { readonly records: readonly FramedRecord[]; readonly digest: number } | string {
+export function decodeFrame(frame: Buffer, salt: number): FrameContent | string {
   const end = frame.length - COMMIT_BYTES;
   const records: FramedRecord[] = [];
   let digest = foldChecksum(0, frame.readUInt32LE(CRC_AT));

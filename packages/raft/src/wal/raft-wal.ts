@@ -3,9 +3,9 @@
  * format is in `docs/formats/raft-log.md`.
  */
 
-import { ChurnMap, closeAfter } from "@titan/platform";
+import { closeAfter } from "@titan/platform";
 import type { LogStorage } from "../core/storage.js";
-import type { ActiveSegment, PlacedRecord } from "./active-segment.js";
+import type { ActiveSegment, PlacedFrame } from "./active-segment.js";
 import { AppendQueue, type AppendReceipt } from "./append-queue.js";
 import { checkBatch, checkWalOpen } from "./arguments.js";
 import type { WalContext } from "./context.js";
@@ -58,7 +58,7 @@ export class RaftWal {
   readonly #queue: AppendQueue;
   readonly #collector: GarbageCollector;
   /** Groups with batches that have been accepted and not yet written. */
-  readonly #accepted = new ChurnMap<number, AcceptedState>();
+  #accepted: Map<number, AcceptedState> | undefined;
   /** Groups that a batch has removed since the log was last idle. */
   readonly #removed = new Set<number>();
   #closing: Promise<void> | undefined;
@@ -75,7 +75,7 @@ export class RaftWal {
       preparer,
       health: context.health,
       options: context.options,
-      onWritten: (placed) => this.#apply(placed),
+      onWritten: (frames) => this.#apply(frames),
       onIdle: () => this.#onIdle(),
     });
     this.#collector = new GarbageCollector({ ...context, active, queue: this.#queue });
@@ -160,15 +160,16 @@ export class RaftWal {
     options: { readonly sync?: boolean } = {},
   ): Promise<AppendReceipt> {
     checkBatch(updates, options);
-    const { records, bytes, states } = this.#accept(updates);
+    const batch = this.#accept(updates);
     const { maxQueuedBytes } = this.#context.options;
     const queued = this.#queue.queuedBytes;
-    if (queued > 0 && queued + bytes > maxQueuedBytes) {
+    if (queued > 0 && queued + batch.bytes > maxQueuedBytes) {
       const message = `${queued} bytes are queued for writing; maxQueuedBytes is ${maxQueuedBytes}`;
       throw new RaftWalError({ code: "RAFT_WAL_BACKLOG_FULL", message });
     }
-    for (const [group, state] of states) this.#accepted.set(group, state);
-    const receipt = await this.#queue.append(records, bytes, options.sync !== false);
+    if (this.#accepted === undefined) this.#accepted = batch.states;
+    else for (const [group, state] of batch.states) this.#accepted.set(group, state);
+    const receipt = await this.#queue.append(batch, options.sync !== false);
     return receipt;
   }
 
@@ -184,8 +185,7 @@ export class RaftWal {
   ): AppendReceipt | undefined {
     checkBatch(updates, options);
     if (!this.#queue.isIdle) return undefined;
-    const { records, bytes } = this.#accept(updates);
-    const receipt = this.#queue.tryAppendSync(records, bytes, options.sync !== false);
+    const receipt = this.#queue.tryAppendSync(this.#accept(updates), options.sync !== false);
     this.#onIdle();
     return receipt;
   }
@@ -266,9 +266,8 @@ export class RaftWal {
       const { group } = update;
       if (!Number.isSafeInteger(group) || group < 1) throw invalid(group, "invalid group number");
       const log = this.#context.logs.of(group);
-      const state = states.get(group) ?? {
-        ...(this.#accepted.get(group) ?? acceptedStateOf(log)),
-      };
+      const queued = this.#accepted?.get(group);
+      const state = states.get(group) ?? (queued ? { ...queued } : acceptedStateOf(log));
       states.set(group, state);
       for (const record of toRecords(update, log, state, options.maxSnapshotDataBytes)) {
         records.push(record);
@@ -295,11 +294,14 @@ export class RaftWal {
     throw new RaftWalError({ code: "RAFT_WAL_INDEX_FULL", message });
   }
 
-  #apply(placed: readonly PlacedRecord[]): void {
-    for (const { record, segment, offset } of placed) {
-      const problem = this.#context.logs.of(record.group).apply(record, { segment, offset }, true);
-      if (problem !== undefined) throw new Error(`assertion: ${problem}`);
-      if (record.kind === "remove") this.#removed.add(record.group);
+  #apply(frames: readonly PlacedFrame[]): void {
+    for (const { records, segment, offset: start } of frames) {
+      for (const { record, offset } of records) {
+        const place = { segment, offset: start + offset };
+        const problem = this.#context.logs.of(record.group).apply(record, place, true);
+        if (problem !== undefined) throw new Error(`assertion: ${problem}`);
+        if (record.kind === "remove") this.#removed.add(record.group);
+      }
     }
   }
 
@@ -307,9 +309,9 @@ export class RaftWal {
     const { logs, options } = this.#context;
     for (const group of this.#removed) {
       if (logs.byGroup.get(group)?.exists === false) logs.byGroup.delete(group);
+      this.#removed.delete(group);
     }
-    this.#removed.clear();
-    this.#accepted.clear();
+    this.#accepted = undefined;
     if (options.autoCollect && this.#closing === undefined && this.#collector.isWorthwhile) {
       this.#collector
         .collect()
