@@ -77,7 +77,6 @@ export class LogWriter {
   #jobs: WriteJob[] = [];
   /** How many of the leading `#jobs` the log is writing. */
   #inFlight = 0;
-  #writing: Promise<void> | undefined;
   /** Resolves when the current write has ended. */
   #answer: Promise<unknown> = Promise.resolve();
   /** Groups that were dropped during the current write, and whose jobs must not be retried. */
@@ -133,8 +132,8 @@ export class LogWriter {
   /** Writes the queued jobs, now or as soon as the write in progress is done. */
   flush(): void {
     if (this.#hasFailed || this.#shortage === "waiting") return;
-    if (this.#writing !== undefined || this.#jobs.length === 0) return;
-    this.#writing = this.#drain();
+    if (this.#inFlight > 0 || this.#jobs.length === 0) return;
+    void this.#write(countToWrite(this.#jobs, this.#deps.maxWriteBytes));
   }
 
   /** Retries the jobs that failed for lack of disk space or of room in the index. */
@@ -167,19 +166,11 @@ export class LogWriter {
    * Resolves when no write is in progress. Jobs that failed for lack of space may still be queued.
    */
   async settle(): Promise<void> {
-    while (this.#writing !== undefined) await this.#writing;
+    while (this.#inFlight > 0) await this.settleInFlight();
   }
 
-  async #drain(): Promise<void> {
-    let goesOn = true;
-    while (goesOn && this.#jobs.length > 0) {
-      goesOn = await this.#write(countToWrite(this.#jobs, this.#deps.maxWriteBytes));
-    }
-    this.#writing = undefined;
-  }
-
-  /** @returns whether to continue */
-  async #write(count: number): Promise<boolean> {
+  /** Writes the first `count` jobs, and then starts the next write. */
+  async #write(count: number): Promise<void> {
     const { log, livedMs, onProgress, onAnswer } = this.#deps;
     const jobs = this.#jobs.slice(0, count);
     const updates = jobs.map(({ update }) => update);
@@ -190,23 +181,26 @@ export class LogWriter {
       const answer = log.append(updates, { sync });
       this.#answer = answer;
       await answer;
-      onAnswer(this.pendingMs);
     } catch (error) {
       onAnswer(this.pendingMs);
       this.#inFlight = 0;
-      return this.#afterFailure(error, jobs);
+      this.#afterFailure(error, jobs);
+      this.flush();
+      return;
     }
+    const ms = this.pendingMs;
     this.#inFlight = 0;
+    this.#jobs = this.#jobs.slice(count);
+    onAnswer(ms);
     if (this.#dropped.size > 0) this.#dropped.clear();
-    this.#meter(updates, sync);
+    this.#meter(updates, sync, ms);
     if (this.#shortage !== "none") this.#noteRefusal(undefined);
     this.#shortage = "none";
-    this.#jobs = this.#jobs.slice(count);
-    if (updates.some(hasEntries)) this.#reportIndexRoom();
+    if (this.#indexFullSince !== undefined && updates.some(hasEntries)) this.#reportIndexRoom();
     if (this.#deferred.isDeferring && updates.some(cuts)) this.#release();
     for (const job of jobs) job.onWritten();
     onProgress();
-    return true;
+    this.flush();
   }
 
   #noteRefusal(refusal: RaftWalError | undefined): void {
@@ -229,16 +223,15 @@ export class LogWriter {
     this.#deps.onIndexRoom();
   }
 
-  #meter(updates: readonly GroupUpdate[], isSynced: boolean): void {
-    const { meter, livedMs } = this.#deps;
+  #meter(updates: readonly GroupUpdate[], isSynced: boolean, ms: number): void {
+    const { meter } = this.#deps;
     if (meter.onWrite === undefined) return;
     let bytes = 0;
     for (const update of updates) bytes += updateBytes(update);
-    const ms = livedMs() - this.#writingSince;
     meter.onWrite({ updates: updates.length, bytes, isSynced, ms });
   }
 
-  async #afterFailure(error: unknown, jobs: readonly WriteJob[]): Promise<boolean> {
+  #afterFailure(error: unknown, jobs: readonly WriteJob[]): void {
     if (isRaftWalError(error) && error.outcome === "not-applied") {
       // A dropped group may be reopened with a different state, so its old jobs must not be
       // retried.
@@ -246,31 +239,30 @@ export class LogWriter {
       const left = this.#dropped.size === 0 ? jobs : jobs.filter(isKept);
       this.#dropped.clear();
       this.#jobs.splice(0, jobs.length, ...left);
-      if (left.length === 0) return true;
+      if (left.length === 0) return;
       if (error.code === "RAFT_WAL_INDEX_FULL" && left.some(({ update }) => hasEntries(update))) {
         this.#jobs = this.#deferred.defer(this.#jobs);
         this.#indexFullSince ??= this.#deps.livedMs();
         this.#deps.onIndexFull();
-        return true;
+        return;
       }
       if (SHORTAGES.has(error.code)) {
-        this.#noteRefusal(error);
         this.#shortage = "waiting";
-        return false;
+        this.#noteRefusal(error);
+        return;
       }
       if (REFUSALS.has(error.code)) {
         // Writes the jobs one by one, to find the one that is refused.
-        if (left.length > 1 || left.length < jobs.length) return this.#write(1);
+        if (left.length > 1 || left.length < jobs.length) return void this.#write(1);
         this.#jobs.shift();
         left[0]?.onRefused(error);
         this.#deps.onProgress();
-        return true;
+        return;
       }
     }
     this.#hasFailed = true;
     this.#jobs = [];
     this.#deps.onFailed(error);
-    return false;
   }
 }
 

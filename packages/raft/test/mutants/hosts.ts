@@ -37,9 +37,9 @@ export const HOSTS: readonly Mutant[] = [
     rig: "host",
     file: "host/log-writer.ts",
     before:
-      "    this.#hasFailed = true;\n    this.#jobs = [];\n    this.#deps.onFailed(error);\n    return false;",
+      "    this.#hasFailed = true;\n    this.#jobs = [];\n    this.#deps.onFailed(error);",
     after:
-      "    for (const job of this.#jobs.splice(0, jobs.length)) job.onWritten();\n    return true;",
+      "    for (const job of this.#jobs.splice(0, jobs.length)) job.onWritten();",
     bug: "A write whose sync failed counts as written.",
   },
   {
