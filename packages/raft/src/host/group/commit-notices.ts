@@ -16,23 +16,26 @@
  * For each member, this class stores at most one deferred message, one request and two indexes.
  */
 
-import { ChurnMap } from "@titan/platform";
 import { isConfigEntry } from "../../core/entry.js";
 import type { LogIndex, NodeId } from "../../core/ids.js";
 import type { AppendRequest, AppendResponse, PeerMessage } from "../../core/message.js";
 import type { GroupLimits } from "../options.js";
 import type { HostedGroup } from "./hosted-group.js";
 
+interface Peer {
+  deferred: PeerMessage | undefined;
+  /** The last commit index and the highest read index that it was sent. */
+  commit: number;
+  read: number;
+}
+
 export class CommitNotices {
   readonly #group: HostedGroup;
   readonly #delayMs: number;
   readonly #batchEntries: number;
-  /** Slots are emptied and not deleted, since deleting would make the map rehash all the time. */
-  readonly #deferred = new ChurnMap<NodeId, PeerMessage | undefined>();
+  readonly #peers = new Map<NodeId, Peer>();
   /** The tick until which each follower wants notices at once. */
   readonly #requests = new Map<NodeId, number>();
-  /** For each follower, the last commit index and the highest read index that it was sent. */
-  readonly #indexes = new Map<NodeId, { commit: number; read: number }>();
   #acknowledged: AppendResponse | undefined;
   #ticks = 0;
   #wantedUntil = 0;
@@ -50,31 +53,37 @@ export class CommitNotices {
   /** Sends a message or defers it. Messages to one peer keep their order. */
   send(message: PeerMessage): void {
     const { type, to } = message;
-    const deferred = this.#deferred.get(to);
-    if (deferred !== undefined && deferred.type !== type) this.#runPass(deferred);
-    if (this.#canWait(message)) {
-      this.#deferred.set(to, message);
-      // A deferred acknowledgement needs no timer: the next heartbeat response flushes it.
-      if (type === "append-request") this.#group.host.noticeTimer.add(this, this.#delayMs);
-      return;
+    let peer = this.#peers.get(to);
+    if (peer === undefined) {
+      peer = { deferred: undefined, commit: 0, read: 0 };
+      this.#peers.set(to, peer);
     }
-    if (type === "append-request" && this.#splits(message)) return;
-    if (deferred !== undefined) this.#deferred.set(to, undefined);
-    if (type === "append-response") this.#acknowledged = message;
-    this.#runPass(message);
+    if (peer.deferred !== undefined && peer.deferred.type !== type) this.#pass(peer.deferred, peer);
+    peer.deferred = undefined;
+    if (type === "append-request" && !this.#isAwaitedAt(to, peer)) {
+      peer.deferred = this.#sendEntries(message, peer);
+      if (peer.deferred !== undefined) this.#group.host.noticeTimer.add(this, this.#delayMs);
+    } else if (type === "append-response" && this.#isRepeated(message)) {
+      // This needs no timer: the next heartbeat response flushes it.
+      peer.deferred = message;
+    } else {
+      if (type === "append-response") this.#acknowledged = message;
+      this.#pass(message, peer);
+    }
   }
 
   flush(): void {
-    for (const deferred of this.#deferred.values())
-      if (deferred !== undefined) this.#runPass(deferred);
-    this.#deferred.clear();
+    for (const peer of this.#peers.values()) {
+      if (peer.deferred !== undefined) this.#pass(peer.deferred, peer);
+      peer.deferred = undefined;
+    }
   }
 
   /** Stops deferring messages for an election timeout. */
   suspend(): void {
     this.#suspendedUntil = this.#ticks + this.#group.host.options.electionTicks;
     this.flush();
-    this.#indexes.clear();
+    this.#peers.clear();
   }
 
   /** Asks the leader for immediate notices during the next `ticks`. */
@@ -98,24 +107,12 @@ export class CommitNotices {
     }
   }
 
-  #runPass(message: PeerMessage): void {
+  #pass(message: PeerMessage, peer: Peer): void {
     const { type, to } = message;
-    const isAwaited = type === "append-request" && this.#isAwaitedAt(to);
-    if (type === "append-request") this.#indexesOf(to).commit = message.commit;
-    if (type === "read-response") {
-      const indexes = this.#indexesOf(to);
-      indexes.read = Math.max(indexes.read, message.index);
-    }
+    const isAwaited = type === "append-request" && this.#isAwaitedAt(to, peer);
+    if (type === "append-request") peer.commit = message.commit;
+    if (type === "read-response") peer.read = Math.max(peer.read, message.index);
     this.#group.replicate(message, isAwaited);
-  }
-
-  #indexesOf(member: NodeId): { commit: number; read: number } {
-    let indexes = this.#indexes.get(member);
-    if (indexes === undefined) {
-      indexes = { commit: 0, read: 0 };
-      this.#indexes.set(member, indexes);
-    }
-    return indexes;
   }
 
   #request(): void {
@@ -126,39 +123,36 @@ export class CommitNotices {
     this.#group.host.markDirty(this.#group);
   }
 
-  #isAwaitedAt(member: NodeId): boolean {
-    const { commit, read } = this.#indexesOf(member);
+  #isAwaitedAt(member: NodeId, { commit, read }: Peer): boolean {
     return read > commit || this.#ticks < this.#suspendedUntil || this.#requests.has(member);
   }
 
   /**
-   * If the commit index has advanced by fewer than `commitNoticeEntries`, sends the entries with the
-   * previous commit index and defers the new one. Returns whether it has split the append in this way.
+   * Sends an append's entries, if it has any. If the commit index has advanced by fewer than
+   * `commitNoticeEntries`, they go with the previous one.
+   * @returns the notice that is left to send
    */
-  #splits(append: AppendRequest): boolean {
+  #sendEntries(append: AppendRequest, peer: Peer): AppendRequest | undefined {
     const { type, from, to, term, previous, entries, commit } = append;
     const last = entries.at(-1);
-    const sent = this.#indexesOf(to).commit as LogIndex;
-    if (last === undefined || commit <= sent || commit - sent >= this.#batchEntries) return false;
-    if (this.#isAwaitedAt(to)) return false;
+    if (last === undefined) return append;
+    const sent = peer.commit as LogIndex;
+    const isSmallStep = commit > sent && commit - sent < this.#batchEntries;
     // A member that receives a configuration change must know that the previous change is
     // committed.
-    if (sent < this.#group.config.changedAt || entries.some(isConfigEntry)) return false;
-    this.#runPass({ type, from, to, term, previous, entries, commit: sent });
+    if (!isSmallStep || sent < this.#group.config.changedAt || entries.some(isConfigEntry)) {
+      this.#pass(append, peer);
+      return undefined;
+    }
+    this.#pass({ type, from, to, term, previous, entries, commit: sent }, peer);
     const end = { index: last.index, term: last.term };
-    this.#deferred.set(to, { type, from, to, term, previous: end, entries: [], commit });
-    this.#group.host.noticeTimer.add(this, this.#delayMs);
-    return true;
+    return { type, from, to, term, previous: end, entries: [], commit };
   }
 
-  #canWait(message: PeerMessage): boolean {
-    if (this.#ticks < this.#suspendedUntil) return false;
-    if (message.type === "append-request") {
-      return message.entries.length === 0 && !this.#isAwaitedAt(message.to);
-    }
-    if (message.type !== "append-response" || message.rejectedHint !== undefined) return false;
+  #isRepeated({ to, term, index, rejectedHint }: AppendResponse): boolean {
     const last = this.#acknowledged;
+    if (this.#ticks < this.#suspendedUntil || rejectedHint !== undefined) return false;
     if (last === undefined || last.rejectedHint !== undefined) return false;
-    return last.to === message.to && last.term === message.term && last.index === message.index;
+    return last.to === to && last.term === term && last.index === index;
   }
 }
