@@ -264,7 +264,7 @@ class NodeFileHandle implements FileHandle {
     this.#assertOpen();
     this.#pooledWrites += 1;
     try {
-      for (let done = 0; done < chunk.length; ) {
+      for (let done = 0; done < chunk.length;) {
         const left = chunk.length - done;
         const { bytesWritten } = await writeAsync(descriptor, chunk, done, left, position + done);
         this.#state = "dirty";

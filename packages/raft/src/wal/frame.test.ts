@@ -1,6 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { toLogIndex, toTerm } from "../core/ids.js";
-import { decodeFrame, encodeFrame, FRAME_OVERHEAD_BYTES, frameBytes, salvageRecordHeaders } from "./frame.js";
+import {
+  decodeFrame,
+  encodeFrame,
+  FRAME_OVERHEAD_BYTES,
+  frameBytes,
+  salvageRecordHeaders,
+} from "./frame.js";
 import { encodeRecord, recordBytes, type WalRecord } from "./record.js";
 
 const SALT = 0xdecade;

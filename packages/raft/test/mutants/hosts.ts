@@ -36,10 +36,8 @@ export const HOSTS: readonly Mutant[] = [
     pitfall: 13,
     rig: "host",
     file: "host/log-writer.ts",
-    before:
-      "    this.#hasFailed = true;\n    this.#jobs = [];\n    this.#deps.onFailed(error);",
-    after:
-      "    for (const job of this.#jobs.splice(0, jobs.length)) job.onWritten();",
+    before: "    this.#hasFailed = true;\n    this.#jobs = [];\n    this.#deps.onFailed(error);",
+    after: "    for (const job of this.#jobs.splice(0, jobs.length)) job.onWritten();",
     bug: "A write whose sync failed counts as written.",
   },
   {
