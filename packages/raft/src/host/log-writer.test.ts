@@ -150,3 +150,37 @@ test("a full log index blocks entries and later writes, but not votes or compact
   expect(order).toEqual(["1 cut", "room", "1 entries", "1 vote", "2 entries"]);
   expect(writer.indexFullMs).toBeUndefined();
 });
+
+test("a log that refuses an update without a promise still gets the others, in order", async () => {
+  const events: string[] = [];
+  class Log extends MemoryGroupLogs {
+    override append(updates: readonly GroupUpdate[]): Promise<void> {
+      if (updates.every(({ group }) => group % 2 === 0)) return super.append(updates);
+      throw new RaftWalError({ code: "RAFT_WAL_INVALID_UPDATE", message: "invalid" });
+    }
+  }
+  const ignore = (): void => undefined;
+  const writer = new LogWriter({
+    log: new Log(),
+    livedMs: () => 0,
+    onAnswer: ignore,
+    maxWriteBytes: 1_000_000,
+    onProgress: ignore,
+    onFailed: () => events.push("failed"),
+    onSpace: ignore,
+    onIndexFull: ignore,
+    onIndexRoom: ignore,
+    meter: {},
+  });
+  for (const group of [1, 2, 3, 4]) {
+    writer.add({
+      update: { group, entries: [entryAt(1)] },
+      mustSync: true,
+      onWritten: () => events.push(`${group} written`),
+      onRefused: () => events.push(`${group} refused`),
+    });
+  }
+  writer.flush();
+  await writer.settle();
+  expect(events).toEqual(["1 refused", "2 written", "3 refused", "4 written"]);
+});
