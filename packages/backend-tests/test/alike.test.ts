@@ -61,7 +61,7 @@ describe.each(Object.entries(TARGETS))("on the %s", (_, start) => {
 
   test("a value that the schema could not read back is not written", async () => {
     const view = await open();
-    await expect(view(z.date()).put("k", new Date())).rejects.toThrow("read back");
+    await expect(view(z.instanceof(URL)).put("k", new URL("a:b"))).rejects.toThrow("read back");
     await expect(view(z.number().transform((n) => n * 2)).put("k", 1)).rejects.toThrow("again");
     await expect(view(z.any().refine(async () => true)).put("k", 1)).rejects.toThrow(
       "asynchronous",

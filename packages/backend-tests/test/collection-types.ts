@@ -45,7 +45,7 @@ export async function accepted(
     key: "id",
     indexes: { at: { fields: ["at"] } },
   });
-  ((await events.by.at.list({ gt: new Date() })).items[0]?.at ?? "") satisfies string;
+  ((await events.by.at.list({ gt: new Date() })).items[0]?.at ?? new Date()) satisfies Date;
 }
 
 type Json = string | number | boolean | null | Json[] | { [name: string]: Json };
@@ -64,7 +64,7 @@ export async function recursive(db: Bitcask): Promise<Collection<{ id: string }>
     key: "id",
     indexes: { far: { fields: ["to1.to2.to3.id", "notes.a"] } },
   });
-  (await people.by.far.list({ prefix: ["a", 1] })).items[0]!.place satisfies [number, string];
+  (await people.by.far.list({ prefix: ["a", 1] })).items[0]!.place satisfies [number, Date];
   // @ts-expect-error a path cannot name a field with a dot
   await openCollection(db, "a", { schema, key: "id", indexes: { a: { fields: ["home.city"] } } });
   await openCollection(db, "a", {

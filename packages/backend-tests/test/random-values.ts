@@ -81,7 +81,8 @@ const STORABLE: readonly Maker[] = [
 const REFUSED: readonly Maker[] = [
   (random) => pick(random, [Number.NaN, Number.POSITIVE_INFINITY, new Date(Number.NaN)]),
   (random) => pick(random, [new Map([[1, 2]]), new Set([1]), /a/, new Error("a")]),
-  (random) => pick(random, [new URL("https://example.com/"), new Point(), { toJSON: () => 1 }]),
+  (random) =>
+    pick(random, [new URL("https://example.com/"), new Point(), { toJSON: (): number => 1 }]),
   (random) =>
     pick(random, [Uint16Array.of(1), new ArrayBuffer(1), new (class Day extends Date {})(0)]),
   (random) => pick(random, [() => 1, [undefined], [Symbol("a")]]),

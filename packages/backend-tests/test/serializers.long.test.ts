@@ -1,5 +1,4 @@
 /** `values` with `stringify` and `parse`, on every backend. */
-import { execFileSync } from "node:child_process";
 import { Bitcask, type KeyValueStore } from "@titan/bitcask";
 import type { openShared } from "@titan/bitcask/shared";
 import { TitanClient } from "@titan/client";
@@ -40,10 +39,10 @@ describe.each(Object.keys(BACKENDS))("%s", (backend) => {
   test("a value is refused if a part of it reads back empty", async () => {
     const db = json.view({ values: superjson });
     await expect(db.put("emptied", { bytes: new ArrayBuffer(1) })).rejects.toThrow(
-      "bytes: the serializer reads this ArrayBuffer back as {}",
+      "bytes: this ArrayBuffer would read back as plain data",
     );
     await expect(db.putMany([["emptied", { all: new Set([Promise.resolve()]) }]])).rejects.toThrow(
-      "all[0]: the serializer reads this Promise back as {}",
+      "all[0]: this Promise would read back as plain data",
     );
     expect(await db.has("emptied")).toBe(false);
   });
@@ -162,40 +161,4 @@ test("the value type can be specified explicitly in TypeScript", async () => {
     new FetchClient<Rich>({ url: "", values }),
   ];
   expectTypeOf(compiled).toBeFunction();
-});
-
-test("plain JSON warns once about dates and once about buffers, unless they are converted back on read", () => {
-  const program = `
-    import { Bitcask, jsonValues } from "@titan/bitcask";
-    import { z } from "zod";
-    process.emitWarning = (message) => console.log(message.split(";")[0]);
-    const db = await Bitcask.open(":memory:", { values: "json" });
-    const at = new Date(0), { encode, decode } = jsonValues();
-    await db.view({ values: z.object({ at: z.coerce.date() }) }).put("k", { at });
-    await db.view({ values: { name: "date", encode, decode: (bytes) => new Date(decode(bytes)) } }).put("k", at);
-    await db.put("k", { at, refused: new Map() }).catch(() => console.log("refused"));
-    await db.put("k", { list: [{ at }, at] });
-    await db.update("k", () => ({ at, file: Buffer.of(1) }));
-    await db.put("k", Buffer.of(1));`;
-  const options = { cwd: import.meta.dirname, encoding: "utf8" } as const;
-  const printed = execFileSync(process.execPath, ["--input-type=module", "-e", program], options);
-  expect(printed.trim().split("\n")).toEqual([
-    "refused",
-    "list[0].at: a Date is stored as JSON and reads back as a string",
-    "file: a Buffer is stored as JSON and reads back as a plain object",
-  ]);
-});
-
-test("a collection without a schema warns once about dates", () => {
-  const program = `
-    import { Bitcask } from "@titan/bitcask";
-    import { openCollection, unchecked } from "@titan/collections";
-    process.emitWarning = (message) => console.log(message.split(",")[0]);
-    const db = await Bitcask.open(":memory:", { values: "json" });
-    const open = (schema) => openCollection(db, "c", { key: "id", schema });
-    await (await open(unchecked())).put({ id: 1, typed: new Date() });
-    await (await open()).put({ id: 1, list: [new Date(), new Date()] });`;
-  const options = { cwd: import.meta.dirname, encoding: "utf8" } as const;
-  const printed = execFileSync(process.execPath, ["--input-type=module", "-e", program], options);
-  expect(printed.trim().split("\n")).toEqual(["list[0]: a collection stores a Date as JSON"]);
 });

@@ -71,6 +71,34 @@ describe.each(Object.entries(BACKENDS))(`on the %s (TITAN_SEED=${SEED})`, (_, st
     await checkWrites(writes, { reset: () => db.put("k", BEFORE), read: () => db.get("k") });
   });
 
+  test.each(Object.entries(SORTED_KINDS))("conditions compare %s", async (_name, kind) => {
+    const db = text.view({ values: "json" }) as Db;
+    const random = seededRandom(SEED);
+    for (let run = 0; run < RUNS; run++) {
+      // A large number stands for its shortest digits in a condition, and not for its exact value.
+      const [stored, value] = [kind.make(random), kind.make(random)].map((one) =>
+        typeof one === "number" ? one % 1000 : one,
+      );
+      const order = kind.compare(stored as never, value as never);
+      await db.put("compared", stored);
+      const expected = { less: order < 0, equal: order === 0, greater: order > 0 };
+      for (const is of ["less", "equal", "greater"] as const) {
+        const { succeeded } = await db.txn({ if: [{ key: "compared", value, is }], then: [] });
+        assert.equal(succeeded, expected[is], describeValue([stored, is, value]));
+      }
+    }
+  });
+
+  test("a watch and a take keep types, and increment refuses a bigint", async () => {
+    const db = text.view({ values: "json" }) as Db;
+    await db.put("typed/count", 5n);
+    await assert.rejects(db.increment("typed/count", 1), /not a decimal integer/);
+    await using watch = db.watch({ key: "typed/count", initial: true });
+    assert.equal(Object((await watch.next()).value).value, 5n);
+    const taken = await db.take({ prefix: "typed/" });
+    assert.equal(taken[0]?.value, 5n);
+  });
+
   test("values with a serializer", async () => {
     const db = text.view({ values: devalue }) as Db;
     const random = seededRandom(SEED);

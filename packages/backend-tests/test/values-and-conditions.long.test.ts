@@ -280,11 +280,13 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     await expect(update).rejects.toThrow("old.x: update() would drop");
   });
 
-  test("update does not round a stored 64-bit integer", async () => {
+  test("no read or update rounds a stored 64-bit integer", async () => {
     await store('{"id":9007199254740993}');
     const update = view("json").update(key, (old) => ({ ...(old as object), n: 1 }), LONG_TIMEOUT);
-    await expect(update).rejects.toThrow("id: update() would round");
-    expect(await view("json").update(key, () => ({ id: 1 }), LONG_TIMEOUT)).toEqual({ id: 1 });
+    const refusal = "would round the stored integer 9007199254740993";
+    await expect(update).rejects.toThrow(refusal);
+    await expect(view("json").get(key)).rejects.toThrow(refusal);
+    expect(await view("string").get(key)).toBe('{"id":9007199254740993}');
   });
 
   test("update writes nothing if its result does not decode", async () => {

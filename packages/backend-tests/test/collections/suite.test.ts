@@ -444,12 +444,12 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     }
     await expect(users.update(1, () => ({ id: 2 }))).rejects.toMatchObject(code("KEY_CHANGED"));
     const strict = await openCollection(db, "users", {
-      schema: z.object({ id: z.number(), at: z.date() }),
+      schema: z.object({ id: z.number(), at: z.instanceof(URL) }),
       key: "id",
     });
     for (const [call, message] of [
       [() => users.put({ id: "2" } as never), "id:"],
-      [() => strict.put({ id: 2, at: new Date() }), "would not read back"],
+      [() => strict.put({ id: 2, at: new URL("a:b") }), "would not read back"],
       [
         () => loose.putMany([{ id: 2 }, { id: 3, a: [new Set()] }]),
         "records[1]: a[0]: JSON cannot represent Set",

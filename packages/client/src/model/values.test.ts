@@ -46,7 +46,7 @@ test("a value that a codec cannot encode is refused", () => {
   expect(() => stringValues.encode(1 as unknown as string)).toThrow(TypeError);
   expect(() => bytesValues.encode("text" as unknown as Uint8Array)).toThrow(TypeError);
   expect(() => jsonValues().encode(undefined as never)).toThrow(TypeError);
-  expect(() => jsonValues<unknown>().encode(1n)).toThrow(TypeError);
+  expect(() => jsonValues<unknown>().encode(new Map())).toThrow(TypeError);
 });
 
 test("isClientError recognises errors by a marker property, not by their class", () => {
