@@ -6,6 +6,7 @@ import { fromDraft, toDraft } from "../src/model/draft.js";
 import { indentJson } from "../src/model/json.js";
 import { mergePage } from "../src/model/listing.js";
 import { COUNT, DURATION, exactQuantity, parseQuantity, SIZE } from "../src/model/quantities.js";
+import { keyJson, parseKey } from "../src/model/record-key.js";
 
 fc.configureGlobal({ ...fc.readConfigureGlobal(), numRuns: 300 });
 
@@ -76,3 +77,8 @@ test("a generated CLI command includes the endpoint even if it is the default", 
     "titan delete a/ --prefix --endpoint 127.0.0.1:7420",
   );
 });
+
+test.each([7, 1.5, "7", "a b", { "#bigint": "9007199254740993" }])(
+  "the primary key %j survives a URL",
+  (key) => expect(parseKey(keyJson(key))).toEqual(key),
+);

@@ -373,6 +373,20 @@ describe.each([
     await expect(changed(links, [a, b], assign)).rejects.toThrow("cannot be told apart");
   });
 
+  test("treats dates, bigints and bytes as values, also as the IDs of items", async () => {
+    const item = z.object({ id: z.date().or(z.bigint()), hash: z.instanceof(Uint8Array) });
+    const hidden = { at: new Date(1), cents: 5n, salt: Uint8Array.of(1, 2) };
+    const [a, b] = [new Date(7), 7n].map((id, n) => ({
+      id,
+      hash: Uint8Array.of(n, 9),
+      n,
+      ...hidden,
+    }));
+    const hash = Uint8Array.of(3);
+    const edit: Change = ([one, two]) => [{ ...two, hash }, structuredClone(one)];
+    expect(await changed(z.array(item), [a, b], edit)).toStrictEqual([{ ...b, hash }, a]);
+  });
+
   test("stores generated defaults, such as the current time or a counter", async () => {
     let count = 0;
     const at = isoDate.default(() => new Date());

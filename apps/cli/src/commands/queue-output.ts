@@ -2,11 +2,17 @@
 
 import { Buffer } from "node:buffer";
 import type { JobListOptions, ListOptions, Queue, QueuedJob } from "@titan/collections/queue";
+import { hasNotes, parseJson, storedAsTagged, toTagged } from "@titan/kv-common";
 import { escapeControls } from "@titan/platform";
 import { formatCount, formatDuration, formatTime, table } from "../output/format.js";
 import { jsonLine } from "../output/json.js";
 import { printable } from "../output/printable.js";
 import type { CommandContext, Ending } from "../parse/command.js";
+
+interface WithJob {
+  readonly job?: unknown;
+  readonly json: string;
+}
 
 /** The characters that `--json` escapes in a pipe too. */
 const ALWAYS_ESCAPED = /[\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g;
@@ -31,8 +37,15 @@ export function printJobs(
 
 export function printJob(context: CommandContext, job: QueuedJob<unknown>): Promise<void> {
   const { id, dueAt, state, attempts, key = "", json } = job;
-  const fields = [id, formatTime(dueAt.getTime()), state, String(attempts), key, json];
-  return printLine(context, { ...job, cursor: undefined }, fields);
+  const fields = [
+    id,
+    formatTime(dueAt.getTime()),
+    state,
+    String(attempts),
+    key,
+    storedAsTagged(json),
+  ];
+  return printLine(context, { ...job, cursor: undefined } as WithJob, fields);
 }
 
 export function printSchedules(
@@ -43,7 +56,13 @@ export function printSchedules(
   const schedules = queue.schedules({ ...context.call, limit });
   return printEach(context, schedules, "no schedules", (schedule) => {
     const { key, nextAt, cron, timeZone, json } = schedule;
-    return printLine(context, schedule, [key, formatTime(nextAt.getTime()), cron, timeZone, json]);
+    return printLine(context, schedule, [
+      key,
+      formatTime(nextAt.getTime()),
+      cron,
+      timeZone,
+      storedAsTagged(json),
+    ]);
   });
 }
 
@@ -55,7 +74,13 @@ export function printDeadLetters(
   const letters = queue.deadLetters({ ...context.call, limit });
   return printEach(context, letters, "no dead letters", (letter) => {
     const { id, failedAt, attempts, error, json } = letter;
-    const fields = [id, formatTime(failedAt.getTime()), String(attempts), error, json];
+    const fields = [
+      id,
+      formatTime(failedAt.getTime()),
+      String(attempts),
+      error,
+      storedAsTagged(json),
+    ];
     return printLine(context, letter, fields);
   });
 }
@@ -76,7 +101,7 @@ async function printEach<Item>(
 
 function printLine(
   { print }: CommandContext,
-  item: object,
+  item: WithJob,
   fields: readonly string[],
 ): Promise<void> {
   if (print.isJson) return print.streams.write(jsonWithJob(item, print.streams.isTerminal));
@@ -85,10 +110,12 @@ function printLine(
 }
 
 /** A job that is nested too deeply to be written as JSON is left out. Its text is still in `json`. */
-function jsonWithJob(item: object, isTerminal: boolean): string {
+function jsonWithJob(item: WithJob, isTerminal: boolean): string {
   let line: string;
   try {
-    line = jsonLine(item, isTerminal);
+    // Without Temporal, the queue cannot read a job that has one of its values.
+    const job = hasNotes(item.json) ? parseJson(item.json) : item.job;
+    line = jsonLine({ ...item, job: toTagged(job) }, isTerminal);
   } catch {
     line = jsonLine({ ...item, job: undefined }, isTerminal);
   }

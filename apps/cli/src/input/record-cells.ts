@@ -4,6 +4,7 @@
  * that does not fit that type, or that could mean two things, is refused.
  */
 
+import { describeText, fromText, keptTypeNamed, typeNames } from "@titan/kv-common";
 import {
   type EntryReader,
   excerpt,
@@ -13,17 +14,10 @@ import {
 } from "@titan/kv-common/import";
 import { UsageError } from "../errors.js";
 import { oneOf } from "../output/format.js";
-import type { FieldSamples, FieldType } from "./record-fields.js";
+import { type FieldSamples, type FieldType, JSON_TYPES } from "./record-fields.js";
 import { isRounded, parseRecord } from "./record-json.js";
 
-export const COLUMN_TYPES: readonly FieldType[] = [
-  "string",
-  "number",
-  "boolean",
-  "date",
-  "time",
-  "json",
-];
+const COLUMN_TYPES: readonly FieldType[] = [...JSON_TYPES, ...typeNames()];
 
 export interface CellOptions {
   readonly types?: ReadonlyMap<string, FieldType>;
@@ -62,14 +56,13 @@ const GROUPED = {
 };
 /** A spreadsheet saves a number of 12 or more digits, such as an ID, in this form, and drops the last. */
 const SHORTENED = /^-?\d([.,]\d+)?E\+(1[1-9]|[2-9]\d)$/;
-const TIME_WITH_OFFSET = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d{1,3}0*)?)?(Z|[+-]\d\d:?\d\d)$/;
 
 const EXPECTED: Readonly<Record<FieldType, string>> = {
   string: "text",
   number: "a number such as 1234.5; for other forms, pass --decimal point or --decimal comma",
   boolean: "true or false",
   date: "a date such as 2027-01-31",
-  time: "a time with its offset, such as 2027-01-31T09:30:00Z",
+  time: describeText("Date"),
   json: 'JSON, such as ["a","b"]',
 };
 
@@ -140,11 +133,17 @@ export class CellReader {
         );
       // A heading such as "No." or "Price incl. tax" is one name.
       const steps = /^[^.\s]+(\.[^.\s]+)+$/.test(path) ? path.split(".") : [path];
+      const type = types.get(normalizeName(heading)) ?? this.#fields.typeOf(path);
+      const kept = this.#fields.keptTypeAt(path);
+      if (type === undefined && kept !== undefined)
+        throw new InputError(
+          `the existing records have several types in the field ${excerpt(path)}; name one, as in --types "${heading}=${kept}"`,
+        );
       return {
         heading,
         outer: steps.slice(0, -1),
         name: steps.at(-1) as string,
-        type: types.get(normalizeName(heading)) ?? this.#fields.typeOf(path) ?? types.get("*"),
+        type: type ?? types.get("*"),
         emptyValue: this.#fields.emptyValueOf(path),
       };
     });
@@ -161,23 +160,26 @@ export class CellReader {
         `a spreadsheet seems to have rounded a number in the column ${excerpt(heading)}; format it as text there`,
       );
     if (type === undefined || type === "string") return cell;
-    const value = this.#convert(type, text, (loss) =>
+    const value = this.#convert(type, text, at, (loss) =>
       lose(`the column ${excerpt(heading)}: ${loss}`),
     );
     if (value !== undefined) return value;
     throw new InputError(
-      `the column ${excerpt(heading)} has ${excerpt(cell)}, but takes ${EXPECTED[type]}; --types changes a column's type`,
+      `the column ${excerpt(heading)} has ${excerpt(cell)}, but takes ${EXPECTED[type] ?? describeText(type)}; --types changes a column's type`,
       at,
     );
   }
 
   /** @returns undefined if the text does not fit the type */
-  #convert(type: FieldType, text: string, lose: (loss: string) => void): unknown {
+  #convert(type: FieldType, text: string, at: Position, lose: (loss: string) => void): unknown {
     if (type === "boolean") return BOOLEANS.get(text.toLowerCase());
     if (type === "date") return isDate(text) ? text : undefined;
-    if (type === "time") return toTime(text);
-    if (type === "json") return toJson(text, lose);
+    if (type === "time") return (fromText("Date", text) as Date | undefined)?.toJSON();
+    if (type === "json") return toJson(text, lose, at);
+    if (type !== "bigint" && keptTypeNamed(type)) return fromText(type, text);
     const plain = withDecimalPoint(text, this.#options.decimal);
+    // A spreadsheet may show an integer with decimals.
+    if (type === "bigint") return plain && fromText(type, plain.replace(/\.0+$/, ""));
     if (plain === undefined || !NUMBER.test(plain) || !Number.isFinite(Number(plain)))
       return undefined;
     if (isRounded(plain)) lose("an integer has too many digits for a number, and would be rounded");
@@ -216,16 +218,11 @@ function isDate(text: string): boolean {
   return /^\d{4}-\d\d-\d\d$/.test(text) && new Date(text).toJSON() === `${text}T00:00:00.000Z`;
 }
 
-function toTime(text: string): string | undefined {
-  const [, day = ""] = TIME_WITH_OFFSET.exec(text) ?? [];
-  return isDate(day) ? (new Date(text.replace(" ", "T")).toJSON() ?? undefined) : undefined;
-}
-
-function toJson(text: string, lose: (loss: string) => void): unknown {
+function toJson(text: string, lose: (loss: string) => void, at: Position): unknown {
   try {
     JSON.parse(text);
   } catch {
     return undefined;
   }
-  return parseRecord(`{"cell":${text}}`, lose)["cell"];
+  return parseRecord(`{"cell":${text}}`, lose, at)["cell"];
 }

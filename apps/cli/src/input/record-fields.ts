@@ -1,11 +1,13 @@
 /** What some stored records show about a collection's fields. An import has no other schema. */
 
 import type { CollectionDefinition } from "@titan/collections";
+import { hasFields, keptTypeNamed, keptTypeOf } from "@titan/kv-common";
 import { excerpt, normalizeName } from "@titan/kv-common/import";
-import { isRecord } from "@titan/platform";
 
 /** A `date` is a string such as 2027-01-31, and a `time` one as `Date` writes it to JSON. */
-export type FieldType = "string" | "number" | "boolean" | "date" | "time" | "json";
+export const JSON_TYPES = ["string", "number", "boolean", "date", "time", "json"] as const;
+/** One of {@link JSON_TYPES}, or the name of a kept type, such as `Date`. */
+export type FieldType = string;
 
 const DATE = /^\d{4}-\d\d-\d\d$/;
 const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
@@ -52,7 +54,14 @@ export class FieldSamples {
   typeOf(path: string): FieldType | undefined {
     const types = [...(this.#fields.get(path)?.types ?? [])];
     if (types.length === 1) return types[0];
+    // Earlier releases stored a `Date` as its string.
+    if (types.toSorted().join() === "Date,time") return "Date";
     return types.length > 1 && types.every(isText) ? "string" : undefined;
+  }
+
+  /** A kept type that some records have in a field, if any has one. */
+  keptTypeAt(path: string): FieldType | undefined {
+    return this.#fields.get(path)?.types.values().find(keptTypeNamed);
   }
 
   /** How the records say that a field has no value: with "", with null, or by leaving it out. */
@@ -79,6 +88,7 @@ export class FieldSamples {
   fits(path: string, value: unknown): boolean {
     const types = this.#fields.get(path)?.types;
     if (types === undefined || types.size === 0 || value === null) return true;
+    if (value instanceof Date && types.has("time")) return true;
     return typeof value === "string" ? types.values().some(isText) : types.has(typeOfValue(value));
   }
 
@@ -91,7 +101,7 @@ export class FieldSamples {
       if (value === null) field.hasNull = true;
       else if (value === "") field.hasEmptyText = true;
       else field.types.add(typeOfValue(value));
-      if (isRecord(value) && steps.length < MAX_DEPTH) this.#addFields(value, steps);
+      if (hasFields(value) && steps.length < MAX_DEPTH) this.#addFields(value, steps);
     }
   }
 
@@ -109,7 +119,7 @@ function isText(type: FieldType): boolean {
 function typeOfValue(value: unknown): FieldType {
   if (typeof value === "number") return "number";
   if (typeof value === "boolean") return "boolean";
-  if (typeof value !== "string") return "json";
+  if (typeof value !== "string") return keptTypeOf(value)?.name ?? "json";
   if (DATE.test(value)) return "date";
   return TIME.test(value) ? "time" : "string";
 }

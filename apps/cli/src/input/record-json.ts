@@ -1,7 +1,8 @@
-/** Parses the JSON of a record, and notices where the record would differ from the text. */
+/** Parses the tagged JSON of a record, and notices where the record would differ from the text. */
 
+import { fromTagged, hasFields } from "@titan/kv-common";
 import { excerpt, InputError, type Position } from "@titan/kv-common/import";
-import { isRecord, reasonOf } from "@titan/platform";
+import { reasonOf } from "@titan/platform";
 
 /** A number holds every integer of up to 15 digits. */
 const LONG_INTEGER = /\d{16}/;
@@ -39,13 +40,18 @@ export function parseRecord(
       cause,
     });
   }
-  if (!isRecord(record)) {
+  try {
+    record = fromTagged(record);
+  } catch (cause) {
+    throw new InputError(reasonOf(cause), at, { cause });
+  }
+  if (!hasFields(record)) {
     const advice = Array.isArray(record) ? "; for several records, use import" : "";
     throw new InputError(`expected a JSON object, not ${excerpt(json.trim())}${advice}`, at);
   }
   for (const name of rounded)
     lose(
-      `the integer in ${excerpt(name)} has too many digits for a number, and would be rounded; write it as a string`,
+      `the integer in ${excerpt(name)} has too many digits for a number, and would be rounded; write it as a string, or as {"#bigint":"…"}`,
     );
   return record;
 }

@@ -18,6 +18,11 @@ export function isJson(text: string): boolean {
   }
 }
 
+/** Whether a stored value notes types, such as dates, in its white space. Laying it out drops them. */
+export function hasTypeNotes(text: string): boolean {
+  return text.startsWith("\t \t \t");
+}
+
 /** Lays out the tokens that begin in the first `limit` characters of valid JSON. */
 export function layOutJson(json: string, limit = json.length): JsonToken[] {
   const scanner = createScanner(json, true);

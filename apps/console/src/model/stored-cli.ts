@@ -2,6 +2,7 @@
 import type { OfOwner, RecordKey } from "./api.js";
 import { type Command, MAX_INLINE_LENGTH } from "./cli.js";
 import { compactJson, isJson } from "./json.js";
+import { keyJson } from "./record-key.js";
 
 function on(
   command: string,
@@ -16,7 +17,7 @@ function on(
 /** A string is in quotes if the CLI could take it for another value, or a terminal could alter it. */
 function keyArgument(key: RecordKey): string {
   const isPlain = typeof key === "string" && !isJson(key) && /^[^\p{C}\p{Z}]+$/u.test(key);
-  return isPlain ? key : JSON.stringify(key);
+  return isPlain ? key : keyJson(key);
 }
 
 export const RECORD_COMMANDS = {

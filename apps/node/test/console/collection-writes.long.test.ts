@@ -85,3 +85,32 @@ test("a repeated save of a record counts as applied, and a save over an unseen c
   expect(applied).toEqual([true, true, false]);
   expect(await users.get(1)).toEqual({ id: 1, age: 2 });
 });
+
+test("records and jobs are shown with tags, and an edit keeps their types", async () => {
+  const node = await rig.node({ consoleAddr: "127.0.0.1:0", shards: 1 });
+  const client = rig.client({ endpoints: [node.address] });
+  const browser = new Browser(node);
+  const invoices = await openCollection(client, "invoices", { key: "id" });
+  const invoice = { id: 2n ** 70n + 1n, sent: new Date(0), hash: Uint8Array.of(1), n: 1 };
+  await invoices.put(invoice);
+  const owner = { keyspace: "default", name: "invoices" };
+  const key = { "#bigint": `${invoice.id}` };
+  const { rows } = await browser.call("listRecords", { ...owner, filter: { gte: key["#bigint"] } });
+  expect(rows.map((row) => [row.key, row.fields[0]])).toEqual([
+    [key, ["sent", '{"#Date":"1970-01-01T00:00:00.000Z"}']],
+  ]);
+  const { entry } = await browser.call("getRecord", { ...owner, key });
+  const json = entry?.json.replace('"n":1', '"n":{"#bigint":"2"}') ?? "";
+  const edit = { ...owner, key, version: entry?.version };
+  const invalid = browser.call("saveRecord", { ...edit, json: json.replace("1970", "70") });
+  await expect(invalid).rejects.toThrow("400");
+  const saved = await browser.call("saveRecord", { ...edit, json });
+  expect(saved).toMatchObject({ applied: true, key });
+  expect((await invoices.list()).items).toStrictEqual([{ ...invoice, n: 2n }]);
+  await browser.call("deleteRecord", { ...owner, key, version: saved.entry?.version ?? "" });
+  expect(await invoices.count()).toBe(0);
+
+  await (await openQueue(client, "mails")).add({ cents: 5n });
+  const jobs = await browser.call("listJobs", { ...owner, name: "mails" });
+  expect(jobs.rows).toMatchObject([{ json: '{"cents":{"#bigint":"5"}}' }]);
+});

@@ -1,10 +1,16 @@
 /** The types of a collection that is opened by its stored definition, as tools do. */
 import type { CallOptions, Remove } from "@titan/kv-common";
 import type { CheckReport, IndexStatus, Page } from "../model/api.js";
-import type { Scalar } from "../model/field-types.js";
+import type { Scalar, Time } from "../model/field-types.js";
 
-/** A record as JSON data, without the field `#version`. */
+/**
+ * A record as it is stored, without the field `#version`. In a runtime without Temporal, each of its
+ * values is a placeholder that has only `toString` and `toJSON`, and that is stored again unchanged.
+ */
 export type StoredRecord = Record<string, unknown>;
+
+/** A primary key. A date or time is given as its text. */
+export type StoredKey = string | number | bigint;
 
 export interface CollectionDefinition {
   /** The field with the primary key. */
@@ -28,11 +34,11 @@ export interface StoredOptions extends CallOptions {
 
 /** As a collection's `Query`, with values in their stored form. */
 export interface StoredQuery extends CallOptions {
-  readonly prefix?: readonly (Scalar | null)[] | undefined;
-  readonly gt?: Scalar | null | undefined;
-  readonly gte?: Scalar | null | undefined;
-  readonly lt?: Scalar | null | undefined;
-  readonly lte?: Scalar | null | undefined;
+  readonly prefix?: readonly (Scalar | Time | null)[] | undefined;
+  readonly gt?: Scalar | Time | null | undefined;
+  readonly gte?: Scalar | Time | null | undefined;
+  readonly lt?: Scalar | Time | null | undefined;
+  readonly lte?: Scalar | Time | null | undefined;
   readonly startsWith?: string | undefined;
   readonly reverse?: boolean | undefined;
   readonly limit?: number | undefined;
@@ -91,18 +97,16 @@ export interface StoredCollection extends StoredReader {
   readonly writeRefusal: string | undefined;
   /** What to tell a person before a record is stored. */
   readonly writeNotice: string;
-  getMany(
-    keys: readonly (string | number)[],
-    options?: CallOptions,
-  ): Promise<(StoredRecord | undefined)[]>;
+  getMany(keys: readonly StoredKey[], options?: CallOptions): Promise<(StoredRecord | undefined)[]>;
   /** Runs `read` once, in a read-only transaction. */
   atOneInstant<R>(read: (reader: StoredReader) => Promise<R>, options?: CallOptions): Promise<R>;
   /**
    * Reads a primary key that a person has typed. `7` is a number if the collection has numbers as
-   * keys, and otherwise a string. `"7"`, with the quotes, is always a string.
+   * keys, and otherwise a string. `"7"`, with the quotes, is always a string. A date or
+   * time can have any ISO form.
    * @throws TypeError if the keys have both types, and only the string exists
    */
-  parseKey(text: string, options?: CallOptions): Promise<string | number>;
+  parseKey(text: string, options?: CallOptions): Promise<StoredKey>;
   /** Reads the values of a query as `parseKey` does, and also `true`, `false` and `null`. */
   parseQuery(query: QueryText, options?: CallOptions): Promise<StoredQuery>;
   /** Whether some records wait for a program to migrate them, or to correct their indexed values. */
@@ -111,14 +115,16 @@ export interface StoredCollection extends StoredReader {
    * Returns the primary key of a record, and stores nothing. It does not look for duplicates.
    * @throws what `put` throws for a record that does not fit the primary key or an index
    */
-  check(record: unknown): string | number;
+  check(record: unknown): StoredKey;
+  /** The primary key of a record that was read. */
+  keyOf(record: StoredRecord): StoredKey;
   startTrial(memory: TrialMemory): WriteTrial;
   put(record: unknown, options?: CallOptions): Promise<StoredRecord>;
   insert(record: unknown, options?: CallOptions): Promise<StoredRecord>;
   putMany(records: readonly unknown[], options?: CallOptions): Promise<void>;
   insertMany(records: readonly unknown[], options?: CallOptions): Promise<StoredRecord[]>;
   patch(
-    key: string | number,
+    key: StoredKey,
     fields: StoredRecord,
     options?: CallOptions,
   ): Promise<StoredRecord | undefined>;
@@ -127,12 +133,12 @@ export interface StoredCollection extends StoredReader {
    * @returns in `current`, the record afterwards
    */
   replace(
-    key: string | number,
+    key: StoredKey,
     seen: StoredRecord,
     next: StoredRecord | Remove,
     options?: CallOptions,
   ): Promise<{ applied: boolean; current: StoredRecord | undefined }>;
-  delete(key: string | number, options?: CallOptions): Promise<boolean>;
+  delete(key: StoredKey, options?: CallOptions): Promise<boolean>;
   /** `onProgress` gets the number of records and entries checked so far. */
   verify(options?: CallOptions & { onProgress?: (keys: number) => void }): Promise<CheckReport>;
   rebuild(options?: CallOptions & { onProgress?: (keys: number) => void }): Promise<CheckReport>;

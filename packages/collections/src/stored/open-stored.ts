@@ -29,6 +29,7 @@ import { KeyLimit } from "../records/context/key-limit.js";
 import type {
   CollectionDefinition,
   StoredCollection,
+  StoredKey,
   StoredOptions,
   StoredReader,
   StoredRecord,
@@ -90,11 +91,12 @@ export async function openStoredCollection(
         readOnly: true,
         maxAttempts: 1,
       }),
+    keyOf: (record) => toStoredKey(layout.idIn(record)),
     startTrial: (memory) => new Trial(writer, memory),
     ...writesOf(writer, writeRefusal, normalized === true),
     parseQuery: (query, call) => parseQuery(reader, query, call),
     parseKey: async (text, call) =>
-      (await parseQuery(reader, { equals: [text] }, call)).prefix?.[0] as string | number,
+      (await parseQuery(reader, { equals: [text] }, call)).prefix?.[0] as StoredKey,
     async hasOutdatedRecords(call) {
       const markers = { ...call, prefix: layout.markerPrefix(""), limit: 1 };
       for await (const _ of store.keys(markers)) return true;
@@ -113,6 +115,8 @@ function contextOf(
 ): Context {
   const { name } = layout;
   const computed = new ComputedFields(undefined, []);
+  const codec = new MigratingCodec(layout, undefined, { migrations: [], definitions, computed });
+  codec.takesPlaceholders = true;
   return {
     db,
     store,
@@ -121,12 +125,18 @@ function contextOf(
     computed,
     upgrades: { awaited: [], deniedAtMs: Number.NEGATIVE_INFINITY },
     definitions,
-    codec: new MigratingCodec(layout, undefined, { migrations: [], definitions, computed }),
+    codec,
     check: { id: "", unchanged: [] },
     wallClockMs: () => Date.now(),
     defaultTtl: new DefaultTtlCheck(store, name, `the collection ${name}`),
     keyLimit: new KeyLimit(store),
   };
+}
+
+/** A large integer is a bigint, since the shortest digits of a number would name another key. */
+function toStoredKey(id: string): StoredKey {
+  const key = keyOf(id) as StoredKey;
+  return Number.isInteger(key) && !Number.isSafeInteger(key) ? BigInt(key) : key;
 }
 
 function readsOf(records: Records<unknown>): StoredReader {
@@ -175,7 +185,7 @@ function writesOf(context: Context, refusal: string | undefined, isNormalized: b
       storable();
       const { id, data } = codec.encode(plain(record));
       for (const index of definitions.last?.indexes ?? []) index.entriesOfVersion(data, id, 0);
-      return keyOf(id) as string | number;
+      return toStoredKey(id);
     },
     put: async (record, call) => storable().put(plain(record), call),
     insert: async (record, call) => storable().insert(plain(record), call),

@@ -66,7 +66,7 @@ describe.each(Object.keys(BACKENDS))("on the %s", (backend) => {
     const place = (...equals: string[]) => tool.parseQuery({ index: "place", equals });
     expect(
       await Promise.all(["1", "9", '"1"', "9007199254740993"].map((text) => tool.parseKey(text))),
-    ).toEqual([1, 9, "1", "9007199254740993"]);
+    ).toEqual([1, 9, "1", 9007199254740993n]);
     expect(await place("10115", "null")).toEqual({ prefix: ["10115", null] });
     expect(await tool.parseQuery({ index: "place", equals: ["01234"], gt: "3" })).toEqual({
       prefix: ["01234"],

@@ -23,12 +23,14 @@ type TemporalClasses = Record<string, { from(text: string, options?: object): un
 
 /** `String.fromCharCode` is called on chunks of this size, since the number of arguments is limited. */
 const CHUNK_BYTES = 8192;
+/** Each package has its own copy of this file, so `instanceof` would not find the placeholders of another. */
+const PLACEHOLDER: unique symbol = /* @__PURE__ */ Symbol.for("titan.placeholder");
 const TEMPORAL = "Temporal.";
 const SORTED_TEMPORAL = ["Instant", "PlainDate", "PlainDateTime", "PlainTime"];
 
 /**
  * Holds the place of a Temporal value in a runtime without Temporal, so that its record can still be
- * indexed, replaced and deleted. A read never returns it.
+ * indexed, replaced and deleted. Only a tool's read returns it.
  */
 class Unavailable implements TemporalValue {
   readonly #name: string;
@@ -37,6 +39,10 @@ class Unavailable implements TemporalValue {
   constructor(name: string, text: string) {
     this.#name = name;
     this.#text = text;
+  }
+
+  get [PLACEHOLDER](): true {
+    return true;
   }
 
   get [Symbol.toStringTag](): `Temporal.${string}` {
@@ -172,7 +178,7 @@ export function isUnavailable(type: KeptType): boolean {
 }
 
 export function isPlaceholder(value: unknown): boolean {
-  return value instanceof Unavailable;
+  return PLACEHOLDER in Object(value);
 }
 
 /**

@@ -97,13 +97,14 @@ function parsePart(json: string): unknown {
 
 /**
  * Checks that parsing gives all that a valid text holds.
+ * @param takesPlaceholders whether the caller only shows and copies values, and so needs no Temporal
  * @throws TypeError for a type that this runtime lacks, or an integer that a number would round
  */
-export function checkReadable(text: string): void {
+export function checkReadable(text: string, takesPlaceholders = false): void {
   let plain = text;
   if (hasNotes(text)) {
     plain = text.slice(MARK.length).replace(NOTED, (_, spaces: string) => {
-      checkAvailable(KEPT_TYPES[spaces.length - 1]);
+      checkAvailable(KEPT_TYPES[spaces.length - 1], takesPlaceholders);
       return "0";
     });
   }
@@ -117,9 +118,9 @@ export function checkReadable(text: string): void {
   });
 }
 
-function checkAvailable(type: KeptType | undefined): void {
+function checkAvailable(type: KeptType | undefined, takesPlaceholders: boolean): void {
   if (type === undefined) throw new TypeError("it has a type of a later release; upgrade Titan");
-  if (!isUnavailable(type)) return;
+  if (takesPlaceholders || !isUnavailable(type)) return;
   throw new TypeError(
     `it has a Temporal.${type.name}, and this runtime has no Temporal; install a polyfill as the global Temporal`,
   );

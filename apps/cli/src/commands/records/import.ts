@@ -1,8 +1,8 @@
 /** `titan records import` puts the records of a file, in batches that are each one transaction. */
 
 import { Buffer } from "node:buffer";
-import type { StoredRecord } from "@titan/collections";
-import { classifyError } from "@titan/kv-common";
+import type { StoredKey, StoredRecord } from "@titan/collections";
+import { classifyError, keptTypeOf, stringifyJson } from "@titan/kv-common";
 import {
   type EntryReader,
   InputError,
@@ -23,7 +23,7 @@ import { ProgressMeter } from "../../output/progress.js";
 import type { Ending } from "../../parse/command.js";
 import { ImportLimits } from "../import-limits.js";
 import { pathsIn, refuseLostFields } from "./lost-fields.js";
-import type { RecordContext } from "./open.js";
+import { describeValue, type RecordContext } from "./open.js";
 
 /** `putMany` stores this many records atomically. */
 const BATCH_RECORDS = 500;
@@ -214,11 +214,13 @@ class Pass {
         `the cell of the primary key "${collection.definition.key}" is empty`,
         at,
       );
-    if (!this.#input.fields.fits(collection.definition.key, primaryKey)) {
-      const loss = `the primary key is a ${typeof primaryKey}, unlike all existing ones, and "7" is another key than 7`;
+    const path = collection.definition.key;
+    const given = path.split(".").reduce<unknown>((value, step) => Object(value)[step], record);
+    if (!this.#input.fields.fits(path, given)) {
+      const loss = `the primary key is a ${keptTypeOf(given)?.name ?? typeof given}, unlike all existing ones, and "7" is another key than 7`;
       reader.lose(loss, at);
     }
-    const key = Buffer.from(JSON.stringify(primaryKey));
+    const key = Buffer.from(describeValue(primaryKey));
     if (!keys.add(key))
       reader.lose(
         `the field "${collection.definition.key}" is not unique, so only the last record of a key is kept`,
@@ -227,7 +229,7 @@ class Pass {
     return record;
   }
 
-  #keyOf(record: StoredRecord, at: Position): string | number {
+  #keyOf(record: StoredRecord, at: Position): StoredKey {
     const { collection } = this.#context;
     try {
       return collection.check(record);
@@ -240,7 +242,7 @@ class Pass {
   async #checkSize(record: StoredRecord, at: Position): Promise<void> {
     const { maxValueBytes } = this.#input;
     if (this.#isChecked || maxValueBytes === undefined) return;
-    const [bytes, limit] = [Buffer.byteLength(JSON.stringify(record)), await maxValueBytes()];
+    const [bytes, limit] = [Buffer.byteLength(stringifyJson(record)), await maxValueBytes()];
     if (bytes > limit)
       throw new InputError(`the record has ${bytes} bytes; the maximum is ${limit}`, at);
   }

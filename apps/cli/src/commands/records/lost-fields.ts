@@ -1,15 +1,15 @@
 /** An import replaces whole records, so it would remove each stored field that its file lacks. */
 
-import type { StoredRecord } from "@titan/collections";
+import type { StoredKey, StoredRecord } from "@titan/collections";
+import { hasFields } from "@titan/kv-common";
 import { excerpt, InputError, type Position } from "@titan/kv-common/import";
-import { isRecord } from "@titan/platform";
 import { describeRecord, type RecordContext } from "./open.js";
 
 /** The names of the objects around a field, and its own. */
 type Path = readonly string[];
 
 export interface Replacement {
-  readonly key: string | number;
+  readonly key: StoredKey;
   /** The fields that the file has for the record, even if their cells are empty. */
   readonly given: readonly Path[];
   readonly at: Position;
@@ -18,7 +18,7 @@ export interface Replacement {
 /** The innermost fields of a record. An empty object is a stated value, as an empty cell is. */
 export function pathsIn(record: StoredRecord): Path[] {
   return Object.entries(record).flatMap(([name, value]) => {
-    const inner = isRecord(value) ? pathsIn(value) : [];
+    const inner = hasFields(value) ? pathsIn(value) : [];
     return inner.length === 0 ? [[name]] : inner.map((path) => [name, ...path]);
   });
 }
@@ -46,7 +46,7 @@ export async function refuseLostFields(
 /** A damaged record counts as missing, since the import may be meant to replace it. */
 async function readRecords(
   context: RecordContext,
-  keys: readonly (string | number)[],
+  keys: readonly StoredKey[],
 ): Promise<(StoredRecord | undefined)[]> {
   try {
     return await context.collection.getMany(keys, context.call);
@@ -62,7 +62,7 @@ function* lostFields(stored: StoredRecord, given: readonly Path[]): Generator<st
     const inner = given.filter(([first]) => first === name).map((path) => path.slice(1));
     if (inner.length === 0) yield name;
     else if (value === null || inner.some((path) => path.length === 0)) continue;
-    else if (!isRecord(value)) yield name;
+    else if (!hasFields(value)) yield name;
     else for (const lost of lostFields(value, inner)) yield `${name}.${lost}`;
   }
 }

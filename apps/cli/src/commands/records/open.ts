@@ -1,6 +1,7 @@
 /** Opens the collection of an action of `titan records`. */
 
-import type { StoredCollection } from "@titan/collections";
+import type { StoredCollection, StoredKey } from "@titan/collections";
+import { untyped } from "@titan/kv-common";
 import type { ImportOptions } from "@titan/kv-common/import";
 import { UsageError } from "../../errors.js";
 import { EXIT } from "../../exit-codes.js";
@@ -69,6 +70,11 @@ export async function withCollection(
 }
 
 /** Names a record in a message. */
-export function describeRecord({ name }: StoredCollection, key: string | number): string {
-  return `record ${JSON.stringify(key)} of '${name}'`;
+export function describeRecord({ name }: StoredCollection, key: StoredKey): string {
+  return `record ${describeValue(key)} of '${name}'`;
+}
+
+/** Shows a key or an indexed value as the command line takes it. */
+export function describeValue(value: unknown): string {
+  return typeof value === "bigint" ? `${value}` : JSON.stringify(untyped(value));
 }

@@ -1,7 +1,8 @@
 /** The actions of `titan records` that read records: `get`, `list`, `count` and `export`. */
 
 import { Buffer } from "node:buffer";
-import type { StoredIndexReader, StoredQuery, StoredReader } from "@titan/collections";
+import type { StoredIndexReader, StoredKey, StoredQuery, StoredReader } from "@titan/collections";
+import { stringifyTagged, toTagged } from "@titan/kv-common";
 import { StoppedMidway, UsageError } from "../../errors.js";
 import { EXIT } from "../../exit-codes.js";
 import { countOf, formatSize } from "../../output/format.js";
@@ -10,7 +11,7 @@ import { printable } from "../../output/printable.js";
 import { ProgressMeter } from "../../output/progress.js";
 import type { Ending } from "../../parse/command.js";
 import { checkExportPath } from "../export.js";
-import { describeRecord, type RecordContext } from "./open.js";
+import { describeRecord, describeValue, type RecordContext } from "./open.js";
 
 /** The deadline of an export's snapshot. An export may wait for a slow reader of its output. */
 const SNAPSHOT_MS = 24 * 3_600_000;
@@ -18,7 +19,7 @@ const SNAPSHOT_MS = 24 * 3_600_000;
 export async function getRecords(context: RecordContext, values: readonly string[]): Ending {
   const { collection, flags, print } = context;
   const query = await toQuery(context, values);
-  const key = query.prefix?.[0] as string | number;
+  const key = query.prefix?.[0] as StoredKey;
   const records =
     flags.by === undefined
       ? [await collection.get(key, context.call)].filter((record) => record !== undefined)
@@ -27,12 +28,12 @@ export async function getRecords(context: RecordContext, values: readonly string
   let isFound = false;
   for await (const record of records) {
     isFound = true;
-    const text = JSON.stringify(record, undefined, isTerminal ? 2 : undefined);
-    if (print.isJson) await print.json({ found: true, record });
+    const text = stringifyTagged(record, isTerminal ? 2 : undefined);
+    if (print.isJson) await print.json({ found: true, record: toTagged(record) });
     else await print.streams.write(shownJson(`${text}\n`, isTerminal));
   }
   if (isFound) return;
-  const shown = query.prefix?.map((value) => JSON.stringify(value)).join(", ");
+  const shown = query.prefix?.map(describeValue).join(", ");
   const text =
     flags.by === undefined
       ? `There is no ${describeRecord(collection, key)}`
@@ -47,7 +48,7 @@ export async function listRecords(context: RecordContext, values: readonly strin
   const query = await toQuery(context, values);
   for await (const record of indexOf(collection, context).iterate(query)) {
     isEmpty = false;
-    await print.json(record);
+    await print.json(toTagged(record) as object);
   }
   if (isEmpty) await print.hint("no records");
 }
@@ -70,7 +71,7 @@ export async function exportRecords(context: RecordContext, values: readonly str
   const meter = new ProgressMeter(ports.clock, undefined, "record");
   const write = async (reader: StoredReader): Promise<void> => {
     for await (const record of indexOf(reader, context).iterate(query)) {
-      const line = jsonLine(record, isOnTerminal);
+      const line = jsonLine(toTagged(record) as object, isOnTerminal);
       await (file ?? streams).write(line);
       meter.entries += 1;
       meter.bytes += Buffer.byteLength(line);

@@ -1,7 +1,8 @@
 /** `titan records` declares the actions on collections, and checks their arguments and options. */
 
 import { UsageError } from "../../errors.js";
-import { COLUMN_TYPES, parseColumnTypes } from "../../input/record-cells.js";
+import { parseColumnTypes } from "../../input/record-cells.js";
+import { JSON_TYPES } from "../../input/record-fields.js";
 import type { CliCommand, Work } from "../../parse/command.js";
 import { withStoreOptions } from "../database.js";
 import { checkCollection } from "./check.js";
@@ -142,7 +143,7 @@ function withImportOptions(command: CliCommand): CliCommand {
     .option("--no-quotes", "CSV: quotes are ordinary characters")
     .option(
       "--types <list>",
-      `CSV: COLUMN=TYPE,… with ${COLUMN_TYPES.join(", ")}`,
+      `CSV: COLUMN=TYPE,… with ${JSON_TYPES.join(", ")}, or a tag's name, such as Date or bigint`,
       parseColumnTypes,
     )
     .choiceOption("--decimal <mark>", "CSV: the decimal mark of numbers", ["point", "comma"])
@@ -186,6 +187,7 @@ Actions:
   rebuild NAME             correct the indexes; exits with 7 if problems remain
 
 7, true and null are strings unless the field holds that type. '"7"', with the quotes, is always a string.
+In JSON, other types have tags, such as {"#Date":"2027-01-31T09:30:00Z"} and {"#bigint":"1250"}.
 A column of a table gets the type that existing records have in its field, or else that of --types.
 `;
 

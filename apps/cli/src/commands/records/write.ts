@@ -1,6 +1,7 @@
 /** The actions of `titan records` that change one record: `put`, `patch` and `delete`. */
 
 import type { StoredRecord } from "@titan/collections";
+import { formatPath, hasParts, type JsonPath, keptTypeOf, toTagged } from "@titan/kv-common";
 import { UsageError } from "../../errors.js";
 import { EXIT } from "../../exit-codes.js";
 import { readText } from "../../input/read.js";
@@ -14,7 +15,7 @@ export async function putRecord(context: RecordContext, [json]: readonly string[
   const record = await readObject(context, json);
   const key = collection.check(record);
   const subject = describeRecord(collection, key);
-  const result = { collection: collection.name, key };
+  const result = { collection: collection.name, key: toTagged(key) };
   await print.warn(collection.writeNotice);
   try {
     await (flags.ifAbsent ? collection.insert(record, call) : collection.put(record, call));
@@ -46,13 +47,36 @@ export async function patchRecord(
     );
   }
   const key = await collection.parseKey(text, call);
+  refuseLostTypes(await collection.get(key, call), given, []);
   if (collection.writeRefusal === undefined) await print.warn(collection.writeNotice);
   const record = await collection.patch(key, fields, call);
   const subject = describeRecord(collection, key);
-  const result = { patched: record !== undefined, collection: collection.name, key, record };
+  const result = {
+    patched: record !== undefined,
+    collection: collection.name,
+    key: toTagged(key),
+    record: toTagged(record),
+  };
   if (record !== undefined) return print.done(`Patched ${subject}`, result);
   await print.remark(`There is no ${subject}; nothing was changed`, result);
   return EXIT.notFound;
+}
+
+/** A string or number in the place of a date or bigint is likely meant as one, and would not be. */
+function refuseLostTypes(stored: unknown, given: unknown, path: JsonPath): void {
+  if (hasParts(stored) && hasParts(given)) {
+    for (const [name, part] of Object.entries(given)) {
+      const step = Array.isArray(given) ? Number(name) : name;
+      // An added item is compared with the last stored one.
+      const old = Array.isArray(stored) ? (stored[Number(name)] ?? stored.at(-1)) : stored[name];
+      refuseLostTypes(old, part, [...path, step]);
+    }
+  }
+  const type = keptTypeOf(stored)?.name;
+  if (type === undefined || (typeof given !== "string" && typeof given !== "number")) return;
+  throw new UsageError(
+    `the field '${formatPath(path)}' has the type ${type}; write ${JSON.stringify({ [`#${type}`]: `${given}` })} to keep that, or use 'records put' to change it`,
+  );
 }
 
 export async function deleteRecord(context: RecordContext, [text = ""]: readonly string[]): Ending {
@@ -60,7 +84,7 @@ export async function deleteRecord(context: RecordContext, [text = ""]: readonly
   const key = await collection.parseKey(text, call);
   const deleted = await collection.delete(key, call);
   const subject = describeRecord(collection, key);
-  const result = { deleted, collection: collection.name, key };
+  const result = { deleted, collection: collection.name, key: toTagged(key) };
   if (deleted) return print.done(`Deleted ${subject}`, result);
   if (flags.ignoreMissing) return print.done(`There was no ${subject}`, result);
   await print.remark(`There is no ${subject}; nothing was deleted`, result);

@@ -4,6 +4,7 @@ import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
 import type { CollectionInfo, RecordEntry, RecordKey } from "../../model/api.js";
 import { indentJson, isJson } from "../../model/json.js";
+import { keyText } from "../../model/record-key.js";
 import { RECORD_COMMANDS } from "../../model/stored-cli.js";
 import { call } from "../../state/http.js";
 import { type Action, ActionDialog } from "../../ui/action-dialog.js";
@@ -46,9 +47,9 @@ export function EditRecord({ place, info, opened }: EditProps): VNode {
   const key = opened && place.record;
   const original = useMemo(() => indentJson(opened?.json || templateOf(info, key)), []);
   const draft = useSignal(original);
-  const refusal = useSignal<(Current & { key: RecordKey }) | undefined>(undefined);
+  const refusal = useSignal<(Current & { typedKey: string }) | undefined>(undefined);
   // A new record's conflict ends when the user gives it another primary key.
-  const isSameRecord = opened !== undefined || refusal.value?.key === keyIn(draft.value, info);
+  const isSameRecord = opened !== undefined || refusal.value?.typedKey === keyIn(draft.value, info);
   const conflict = isSameRecord ? refusal.value : undefined;
 
   const plan = (): Action => {
@@ -57,7 +58,7 @@ export function EditRecord({ place, info, opened }: EditProps): VNode {
     const version = conflict ? conflict.entry?.version : opened?.version;
     const run: Action["run"] = async () => {
       const result = await call("saveRecord", { ...place.owner, json, key, version });
-      if (!result.applied) return void (refusal.value = result);
+      if (!result.applied) return void (refusal.value = { ...result, typedKey: keyIn(json, info) });
       if (opened === undefined) goTo({ ...place, record: result.key });
       return "Saved the record";
     };
@@ -87,6 +88,11 @@ export function EditRecord({ place, info, opened }: EditProps): VNode {
           value={draft.value}
           onInput={(event) => (draft.value = event.currentTarget.value)}
         />
+        <small>
+          Other types than JSON's have tags, such as{" "}
+          <code>{'{"#Date": "2027-01-31T09:30:00Z"}'}</code> and{" "}
+          <code>{'{"#bigint": "1250"}'}</code>.
+        </small>
       </div>
     </ActionDialog>
   );
@@ -98,10 +104,10 @@ function templateOf(info: CollectionInfo, key: RecordKey = ""): string {
   return JSON.stringify(steps.reduceRight<unknown>((value, step) => ({ [step]: value }), key));
 }
 
-function keyIn(json: string, info: CollectionInfo): unknown {
+function keyIn(json: string, info: CollectionInfo): string {
   let value: unknown = isJson(json) ? JSON.parse(json) : undefined;
   for (const step of info.key.split(".")) value = Reflect.get(Object(value), step);
-  return value;
+  return JSON.stringify(value ?? null);
 }
 
 interface DeleteProps {
@@ -126,7 +132,7 @@ export function DeleteRecord({ place, opened }: DeleteProps): VNode {
       isDestructive
       plan={() => ({ commands: RECORD_COMMANDS.delete(owner, key), run })}
     >
-      <code class="subject">{key}</code>
+      <code class="subject">{keyText(key)}</code>
       {conflict.value ? (
         <RecordConflict current={conflict.value} />
       ) : (

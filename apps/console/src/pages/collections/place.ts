@@ -1,8 +1,8 @@
 /** The position in a collection, which is kept in the URL. */
 import type { OfOwner, RecordFilter, RecordKey } from "../../model/api.js";
 import { fromText } from "../../model/bytes.js";
-import { isJson } from "../../model/json.js";
 import { linkToOwner } from "../../model/owner-links.js";
+import { keyJson, parseKey } from "../../model/record-key.js";
 import { pageQuery } from "../../state/browser.js";
 import { may } from "../../state/session.js";
 
@@ -24,17 +24,13 @@ export function currentPlace(owner: OfOwner): Place {
     gte: read("gte"),
     lte: read("lte"),
   };
-  return { owner, filter, reverse: query.has("reverse"), record: parseKey(read("record")) };
-}
-
-/** The key is JSON, which tells the number 7 from the string "7". */
-function parseKey(text: string | undefined): RecordKey | undefined {
-  const key: unknown = text !== undefined && isJson(text) ? JSON.parse(text) : undefined;
-  return typeof key === "string" || typeof key === "number" ? key : text;
+  const key = read("record");
+  const record = key === undefined ? undefined : parseKey(key);
+  return { owner, filter, reverse: query.has("reverse"), record };
 }
 
 export function linkTo({ owner, filter, reverse, record }: Place): string {
-  const key = record === undefined ? undefined : JSON.stringify(record);
+  const key = record === undefined ? undefined : keyJson(record);
   return linkToOwner("collection", owner, { ...filter, reverse: reverse ? "1" : "", record: key });
 }
 

@@ -1,5 +1,6 @@
 import type { VNode } from "preact";
 import type { CollectionInfo, RecordKey } from "../../model/api.js";
+import { keyText } from "../../model/record-key.js";
 import { RECORD_COMMANDS } from "../../model/stored-cli.js";
 import { call } from "../../state/http.js";
 import { changeCount, gapCount } from "../../state/live.js";
@@ -29,7 +30,7 @@ export function RecordDetails({ place, info, isEditable }: DetailsProps): VNode 
     <section class="card details" aria-label="Record details">
       <header>
         <h2 tabIndex={0}>
-          <code>{key}</code>
+          <code>{keyText(key)}</code>
         </h2>
         <div class="row">
           {opened && isEditable && (

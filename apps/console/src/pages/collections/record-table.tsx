@@ -2,6 +2,7 @@ import type { VNode } from "preact";
 import type { CollectionInfo, RecordRow, ResponseOf } from "../../model/api.js";
 import { isJson } from "../../model/json.js";
 import { counted } from "../../model/quantities.js";
+import { keyJson, keyText } from "../../model/record-key.js";
 import { call } from "../../state/http.js";
 import { changeCount, gapCount } from "../../state/live.js";
 import { useQuery } from "../../state/query.js";
@@ -62,9 +63,9 @@ function columnsOf(
         <a
           class="cell"
           href={linkTo({ ...place, record: key })}
-          aria-current={key === place.record}
+          aria-current={place.record !== undefined && keyJson(key) === keyJson(place.record)}
         >
-          {key === "" ? '""' : key}
+          {key === "" ? '""' : keyText(key)}
         </a>
       ),
     },
@@ -75,9 +76,16 @@ function columnsOf(
   ];
 }
 
-/** A string loses its quotes, unless it would then look like another value. */
+/** A string loses its quotes, unless it would then look like another value. A tag becomes a title. */
 function toCell(json: string | undefined): VNode | undefined {
   if (json === undefined) return undefined;
+  const [, type, tagged] = /^\{"#(\w+)":"([^"]+)"\}$/.exec(json) ?? [];
+  if (tagged !== undefined)
+    return (
+      <code class="cell" title={type}>
+        {tagged}
+      </code>
+    );
   const text = /^"(.+?)"?$/s.exec(json)?.[1];
   if (text === undefined || isJson(text)) return <code class="cell">{json}</code>;
   return <span class="cell">{isJson(json) ? (JSON.parse(json) as string) : text}</span>;

@@ -1,7 +1,7 @@
 import type { Signal } from "@preact/signals";
 import type { VNode } from "preact";
 import { type Draft, fromDraft, type Notation, toDraft, toTextDraft } from "../../model/draft.js";
-import { indentJson, isJson } from "../../model/json.js";
+import { hasTypeNotes, indentJson, isJson } from "../../model/json.js";
 import { formatSize } from "../../model/quantities.js";
 import { validate } from "../../ui/action-dialog.js";
 import { Segmented, VERBATIM } from "../../ui/fields.js";
@@ -21,6 +21,7 @@ export function ValueEditor({ draft }: { draft: Signal<Draft> }): VNode {
     bytes instanceof Error ? bytes.message : formatSize(bytes.length),
     hasCrlf && "CRLF line endings",
     hasBom && "Byte order mark",
+    hasTypeNotes(text) && "The tabs and spaces note types, such as dates; keep them",
     notation === "Escaped" && "\\xNN is a byte, and \\\\ a backslash",
   ];
   return (
@@ -45,6 +46,7 @@ export function ValueEditor({ draft }: { draft: Signal<Draft> }): VNode {
       <div class="row spread editor-notes">
         <small>{notes.filter(Boolean).join(" · ")}</small>
         {notation === "Text" &&
+          !hasTypeNotes(text) &&
           /^\s*[[{]/.test(text) &&
           (isJson(text) ? (
             <button type="button" class="quiet" onClick={() => setText(indentJson(text))}>

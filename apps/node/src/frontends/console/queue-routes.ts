@@ -1,6 +1,7 @@
 /** The console's calls on jobs, schedules and dead letters. */
 
 import type { Queue, QueuedJob } from "@titan/collections/queue";
+import { storedAsTagged } from "@titan/kv-common";
 import { z } from "zod";
 import { withClient } from "./gateway-client.js";
 import { count, OF_OWNER, PAGE_ROWS, type Route, type Routes, route } from "./route.js";
@@ -136,6 +137,7 @@ function toJobRow({ id, key, state, dueAt, attempts, json }: QueuedJob<unknown>)
   return { id, key, state, dueAtMs: dueAt.getTime(), attempts, ...toText(json) };
 }
 
-function toText(json: string): JobText {
+function toText(stored: string): JobText {
+  const json = storedAsTagged(stored);
   return { json: json.slice(0, MAX_JOB_LENGTH), isCut: json.length > MAX_JOB_LENGTH };
 }

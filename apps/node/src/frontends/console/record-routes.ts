@@ -1,9 +1,14 @@
 /** The console's calls on records. No edit overwrites a record that the user has not seen. */
 
 import { createHash } from "node:crypto";
-import type { CollectionError, StoredCollection, StoredRecord } from "@titan/collections";
-import { isSameJson } from "@titan/kv-common";
-import { isRecord, reasonOf } from "@titan/platform";
+import type {
+  CollectionError,
+  StoredCollection,
+  StoredKey,
+  StoredRecord,
+} from "@titan/collections";
+import { fromTagged, hasFields, isSameJson, stringifyTagged, toTagged } from "@titan/kv-common";
+import { reasonOf } from "@titan/platform";
 import { z } from "zod";
 import { ConsoleError } from "./api-error.js";
 import type { Gateway } from "./gateway.js";
@@ -17,7 +22,13 @@ const MAX_CELL_LENGTH = 200;
 const DAMAGED = "damaged";
 
 const text = z.string().optional();
-const key = z.union([z.string(), z.number()]);
+const key = z.union([
+  z.string(),
+  z.number(),
+  z
+    .strictObject({ "#bigint": z.string().regex(/^-?\d{1,999}$/) })
+    .transform((tag) => fromTagged(tag) as bigint),
+]);
 const filter = z.strictObject({
   index: text,
   equals: z.array(z.string()).optional(),
@@ -68,8 +79,9 @@ export const RECORD_ROUTES: Pick<Routes, keyof RecordApi> = {
     async (collection, { filter, cursor, reverse }) => {
       const unreadable: { key: RecordKey | undefined; damage: string }[] = [];
       const onError = (error: Error): void => {
-        const { key } = error as CollectionError & { key?: RecordKey };
-        if (unreadable.length < PAGE_ROWS) unreadable.push({ key, damage: error.message });
+        const { key } = error as CollectionError & { key?: StoredKey };
+        if (unreadable.length < PAGE_ROWS)
+          unreadable.push({ key: toTagged(key) as RecordKey | undefined, damage: error.message });
       };
       const range = await collection.parseQuery(filter);
       const reader = readerOf(collection, filter.index);
@@ -79,7 +91,7 @@ export const RECORD_ROUTES: Pick<Routes, keyof RecordApi> = {
         if (!isUnreadable(error)) throw error;
         return reader.list({ ...query, onError });
       });
-      const rows = page.items.map((record) => toRow(record, collection.definition.key));
+      const rows = page.items.map((record) => toRow(record, collection));
       return { rows, cursor: page.cursor, unreadable };
     },
   ),
@@ -109,48 +121,51 @@ type Reader = Pick<StoredCollection, "list" | "count">;
 
 async function save(
   collection: StoredCollection,
-  request: { json: string; key?: RecordKey | undefined; version?: string | undefined },
+  request: { json: string; key?: StoredKey | undefined; version?: string | undefined },
 ): Promise<RecordApi["saveRecord"]["response"]> {
   const next = parseRecord(request.json);
-  const key = collection.check(next);
-  if (request.key !== undefined && key !== request.key) {
+  const id = collection.check(next);
+  const key = toTagged(id) as RecordKey;
+  if (request.key !== undefined && id !== request.key) {
     const message = `the primary key ${collection.definition.key} cannot be changed: create a new record, and delete this one`;
     throw new ConsoleError({ code: "COLLECTION_KEY_CHANGED", message, outcome: "not-applied" });
   }
-  const { entry, record } = await read(collection, key);
+  const { entry, record } = await read(collection, id);
   if (entry?.version !== request.version) {
     // A save whose reply was lost makes its own repetition conflict.
     return { key, applied: isSameJson(record, next), entry };
   }
   if (record !== undefined) {
-    const { applied, current } = await collection.replace(key, record, next);
+    const { applied, current } = await collection.replace(id, record, next);
     return { key, applied, entry: current && toEntry(current) };
   }
   const stored = await (entry === undefined ? collection.insert(next) : collection.put(next));
   return { key, applied: true, entry: toEntry(stored) };
 }
 
-/** @throws TypeError unless the text is a JSON object whose integers a number holds exactly */
+/** @throws TypeError unless the text is an object in tagged JSON whose integers a number holds exactly */
 function parseRecord(json: string): StoredRecord {
   const exact = (_name: string, value: unknown, context?: { source?: string }): unknown => {
     const source = context?.source ?? "";
     if (typeof value !== "number" || JSON.stringify(value) === source) return value;
     if (Number.isFinite(value) && (!/^-?\d+$/.test(source) || BigInt(source) === BigInt(value)))
       return value;
-    throw new TypeError(`the number ${source} cannot be stored exactly: write it as a string`);
+    throw new TypeError(
+      `the number ${source} cannot be stored exactly: write it as a string, or as {"#bigint":"…"}`,
+    );
   };
   let record: unknown;
   try {
-    record = JSON.parse(json, exact);
+    record = fromTagged(JSON.parse(json, exact));
   } catch (cause) {
     if (!(cause instanceof SyntaxError)) throw cause;
     throw new TypeError(`the record is not valid JSON: ${reasonOf(cause)}`, { cause });
   }
-  if (!isRecord(record)) throw new TypeError("a record must be a JSON object");
+  if (!hasFields(record)) throw new TypeError("a record must be a JSON object");
   return record;
 }
 
-async function read(collection: StoredCollection, key: RecordKey): Promise<Found> {
+async function read(collection: StoredCollection, key: StoredKey): Promise<Found> {
   try {
     const record = await collection.get(key);
     return { record, entry: record && toEntry(record) };
@@ -165,18 +180,16 @@ function isUnreadable(error: unknown): boolean {
 }
 
 function toEntry(record: StoredRecord): RecordEntry {
-  const json = JSON.stringify(record);
+  const json = stringifyTagged(record);
   return { json, version: createHash("sha256").update(json).digest("base64url") };
 }
 
-function toRow(record: StoredRecord, keyField: string): RecordRow {
-  let key: unknown = record;
-  for (const step of keyField.split(".")) key = Reflect.get(Object(key), step);
+function toRow(record: StoredRecord, collection: StoredCollection): RecordRow {
   const fields = Object.entries(record)
-    .filter(([name]) => name !== keyField)
+    .filter(([name]) => name !== collection.definition.key)
     .slice(0, MAX_ROW_FIELDS)
-    .map(([name, value]) => [name, shortened(JSON.stringify(value))] as const);
-  return { key: key as RecordKey, fields };
+    .map(([name, value]) => [name, shortened(stringifyTagged(value))] as const);
+  return { key: toTagged(collection.keyOf(record)) as RecordKey, fields };
 }
 
 function shortened(json: string): string {

@@ -39,18 +39,19 @@ export interface RecordFilter {
   lte?: string | undefined;
 }
 
-export type RecordKey = string | number;
+/** A date or time is its text. An integer that a number would round has a tag. */
+export type RecordKey = string | number | { readonly "#bigint": string };
 
 export interface RecordRow {
   readonly key: RecordKey;
-  /** The first fields by name, each as the beginning of its JSON. */
+  /** The first fields by name, each as the beginning of its tagged JSON. */
   readonly fields: readonly (readonly [name: string, json: string])[];
 }
 
 export interface RecordEntry {
   /** Identifies the contents, for a conditional write. */
   readonly version: string;
-  /** Empty if the record cannot be read. */
+  /** Tagged JSON, or empty if the record cannot be read. */
   readonly json: string;
   /** Why the record cannot be read. */
   readonly damage?: string | undefined;
