@@ -15,6 +15,7 @@ import { kindOf } from "./format/key-values.js";
 import { Layout } from "./format/layout.js";
 import { parseMigrations } from "./format/migration-list.js";
 import { stepsOf } from "./format/path-steps.js";
+import { rebuildAfterRepair } from "./maintenance/after-repair.js";
 import { deployOnOpen } from "./maintenance/deploy.js";
 import type {
   CheckedIndexes,
@@ -160,6 +161,7 @@ export async function openCollection(
     throw new CollectionError("COLLECTION_UNSUPPORTED", message, { cause });
   };
   await deployOnOpen(context, build, { ...call, onProgress }).catch(unsupported);
+  await rebuildAfterRepair(context, call);
   return createCollection(context);
 }
 

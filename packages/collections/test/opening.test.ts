@@ -35,7 +35,7 @@ test.each<[string, (next: () => number) => unknown]>([
     (next) => v.object({ id: v.optional(v.number(), next), state: v.optional(v.number(), next) }),
   ],
 ])(
-  "reopening a collection reads only its definition, and calls no default function: %s",
+  "reopening a collection reads only its definition and mark, and calls no default function: %s",
   async (_, schemaOf) => {
     const { db, calls } = await withNotedCalls();
     let last = 0;
@@ -43,7 +43,7 @@ test.each<[string, (next: () => number) => unknown]>([
       calls.length = 0;
       const options = { ...BY_STATE, migrations: [SAME], schema: schemaOf(() => ++last) };
       const tickets = await openCollection(db, "c", options as typeof BY_STATE);
-      if (start > 0) expect(calls).toEqual(["getEntry"]);
+      if (start > 0) expect(calls).toEqual(["getEntry", "get"]);
       expect(await tickets.insert({})).toEqual({ id: 2 * start + 1, state: 2 * start + 2 });
       await tickets.by.state.list();
     }
@@ -57,7 +57,7 @@ test("a new transform is checked against the stored records only once", async ()
   await openCollection(db, "c", options);
   calls.length = 0;
   await openCollection(db, "c", { ...options, schema: Optional.transform((one) => one) });
-  expect(calls).toEqual(["getEntry"]);
+  expect(calls).toEqual(["getEntry", "get"]);
 });
 
 test("a new default of an indexed field is stored without build, and an older program does not undo that", async () => {
