@@ -46,6 +46,18 @@ test("a store opens if a merge has moved its tombstones behind newer keys", asyn
   expect(await db.count({ prefix: "new" })).toBe(13_000);
 });
 
+test("a store opens if the records that end its keys are loaded last", async () => {
+  const directory = newDirectory();
+  const options = { ...OPTIONS, indexImage: false };
+  {
+    await using db = await Bitcask.open(directory, options);
+    await putAll(db, [...keysOf("kept", 13_000), ...keysOf("expiring", 20_000)]);
+    for (const key of keysOf("expiring", 20_000)) await db.put(key, "v", { ttlMs: 1 });
+  }
+  await using db = await Bitcask.open(directory, { ...options, maxKeydirBytes: 16 * MIB });
+  expect(await db.count({ prefix: "kept" })).toBe(13_000);
+});
+
 test("shrinking a small index again and again does not change its count of memory", async () => {
   const directory = newDirectory();
   await using db = await Bitcask.open(directory, OPTIONS);

@@ -18,7 +18,6 @@ import type { FileSet } from "../../files/file-set.js";
 import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../../files/format/data-file-header.js";
 import { IMAGE_NAME } from "../../files/format/image-format.js";
 import type { Manifest, ManifestFile } from "../../files/format/manifest.js";
-import { RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
 import { endOfContent } from "../../files/record-scanner.js";
 import {
   createKeyIndex,
@@ -34,6 +33,7 @@ import {
 } from "../../index/load/file-loader.js";
 import { IndexLoader } from "../../index/load/index-loader.js";
 import type { LoadTarget, RecordSink } from "../../index/load/record-sink.js";
+import { TransientKeys } from "../../index/load/transient-keys.js";
 import { BitcaskError, corruption, isBitcaskError, RESTORE_OR_REPAIR } from "../../model/errors.js";
 import type { ResolvedOptions } from "../../model/options.js";
 import type { IgnoredFile, OpenReport } from "../../model/stats.js";
@@ -256,10 +256,10 @@ export class Recovery {
     const keydir = createKeyIndex({ ...this.#options, maxKeydirBytes });
     const { expiryCorrections } = this.#manifest;
     const loader = new IndexLoader(keydir, (id) => this.#files.get(id), expiryCorrections);
-    // A merge's file comes after the active one, so its tombstones can follow the keys that have
-    // replaced the deleted ones. Counting each header's worth as a key covers long keys too.
-    const keptBytes = files.reduce((sum, file) => sum + file.keptTombstoneBytes, 0);
-    loader.keys.allowForDeleted(keptBytes / RECORD_HEADER_BYTES);
+    if (maxKeydirBytes !== Number.POSITIVE_INFINITY) {
+      const { count, keyBytes } = await this.#countTransientKeys(files);
+      loader.keys.allowForTransient(count, keyBytes);
+    }
     const { totalBytes } = this.#files;
     let loadedBytes = 0;
     for (const file of files) {
@@ -269,6 +269,19 @@ export class Recovery {
     }
     await this.#slices.run(loader.keys.finishing());
     return { keydir, sink: loader };
+  }
+
+  /** It reads all files before the load, so that their order does not decide whether the keys fit. */
+  async #countTransientKeys(files: readonly DataFile[]): Promise<TransientKeys> {
+    const transient = new TransientKeys();
+    const reported = this.#ignoredHints.length;
+    for (const file of files) {
+      const from = await this.#loadHintOf(transient, file);
+      await transient.scanFile(this.#target, file, from, this.#slices);
+    }
+    // The load reports the same hints.
+    this.#ignoredHints.length = reported;
+    return transient;
   }
 
   #ignoreHint(file: string, reason: string): undefined {

@@ -72,8 +72,8 @@ export class KeydirLoader implements BulkLoad {
     if (budget.allows((hash.size + keys) * SLOT_BYTES)) yield* hash.reserving(hash.size + keys);
   }
 
-  allowForDeleted(keys: number): void {
-    this.#tables.budget.advanceBytes = keys * BYTES_PER_KEY;
+  allowForTransient(keys: number, keyBytes: number): void {
+    this.#tables.budget.transientBytes = keys * BYTES_PER_KEY + keyBytes;
   }
 
   add(key: KeySlice, location: Location): void {
@@ -163,10 +163,6 @@ export class KeydirLoader implements BulkLoad {
     location.flags = fields[at + 5] as number;
     const state = this.#states[index] as number;
     if (location.sequence > this.#lastSequence) this.#lastSequence = location.sequence;
-    // Deleted and expired keys stay in the files until a merge, so loading may use extra memory for them.
-    if (state !== 0 || location.expiresAt !== 0) {
-      this.#tables.budget.transientBytes += BYTES_PER_KEY + slice.length;
-    }
     let id = hash.find(probe);
     if (id === 0) id = this.#addKey();
     else if (!this.#wins(id, state)) return;

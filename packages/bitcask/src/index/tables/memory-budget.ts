@@ -20,8 +20,6 @@ export class MemoryBudget {
   isEnforced = false;
   /** The extra memory that a load may use for keys that are deleted or may have expired. */
   transientBytes = 0;
-  /** An upper bound on that memory for the tombstones that a load may not have read yet. */
-  advanceBytes = 0;
 
   constructor(maxBytes: number) {
     this.maxBytes = maxBytes;
@@ -34,7 +32,7 @@ export class MemoryBudget {
    *   too
    */
   take(bytes: number): void {
-    const limit = (this.maxBytes + this.transientBytes + this.advanceBytes) * 1.25 + SLACK_BYTES;
+    const limit = (this.maxBytes + this.transientBytes) * 1.25 + SLACK_BYTES;
     if (this.isEnforced && this.#taken + bytes > limit) {
       throw indexFull(
         `the key index uses ${this.#taken} bytes, needs ${bytes} more and is limited to ` +
