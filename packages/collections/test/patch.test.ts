@@ -177,3 +177,12 @@ test("patch() takes a name with a dot only if the schema declares that name", as
   expect(await pages.patch(1, { "og.title": "new" })).toEqual({ id: 1, "og.title": "new" });
   await expect(pages.patch(1, { "og.url": "/" })).rejects.toThrow("has a dot");
 });
+
+test("patch() refuses an operator of MongoDB, and takes other names with a dollar sign", async () => {
+  await using db = await Bitcask.open(":memory:");
+  const users = await openCollection(db, "users", { key: "id" });
+  await users.put({ id: 1, visits: 1 });
+  for (const name of ["$set", "$inc", "$unset", "$push"])
+    await expect(users.patch(1, { [name]: { visits: 2 } })).rejects.toThrow("use update()");
+  expect(await users.patch(1, { $schema: "a" })).toEqual({ id: 1, visits: 1, $schema: "a" });
+});

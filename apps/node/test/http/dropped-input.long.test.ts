@@ -74,6 +74,16 @@ test.each(["multipart/form-data", "Multipart/Form-Data"])("%s is refused", async
   expect(await client.get("form")).toBeUndefined();
 });
 
+test.each(["PUT /v1/kv/copy", "POST /v1/batch", "POST /v1/txn"])(
+  "%s refuses a TTL header",
+  async (line) => {
+    const headers = { "titan-ttl-ms": "500", "content-type": "application/json" };
+    const { status, json } = await api.send(line, "{}", headers);
+    expect([status, json.error?.metadata.field]).toEqual([400, "Titan-TTL-Ms"]);
+    expect(await client.get("copy")).toBeUndefined();
+  },
+);
+
 test.each(["PUT /v1/kv/dated", "DELETE /v1/kv/dated", "POST /v1/batch"])(
   "%s refuses If-Unmodified-Since, which a read ignores",
   async (line) => {

@@ -112,6 +112,8 @@ test("accepted repeats of a key share one warning", async () => {
 test.each<[string, string, ImportOptions?]>([
   ['{"key":"YQ==","value":"","lease":7}', "lease is not imported", { format: "etcd" }],
   ['{"header":{"revision":1},"kvs":[{"key":"YQ==","value":""}],"more":true}', "incomplete"],
+  ['{"header":{"revision":1},"kvs":[{"key":"YQ=="}]}', "has no value"],
+  ["key\tvalue\na\tMain St\\nOslo", "line 2: backslash escapes"],
   ['[{"key":"a","flags":42,"value":""}]', '"flags" is not imported', { format: "consul" }],
   ['{"id":1,"n":1}\n{"id":1,"n":2}', "not unique", { keyField: "id", wholeRecord: true }],
   ['{"key":"a","value":1}\n{"key":"a","value":2,"sibling":true}', "only the newest sibling"],
@@ -169,20 +171,22 @@ function randomFile(random: SeededRandom): {
     key: base64(key),
     value: base64(value) || undefined,
   }));
+  const etcd = { header: { revision: 1 }, kvs };
   const consul = [pairs.map(([key, value]) => ({ key, flags: 0, value: base64(value) }))];
   const values = pick<readonly unknown[]>([
     records,
     [records],
     [pairs],
     [Object.fromEntries(pairs)],
-    [{ header: { revision: 1 }, kvs }],
+    [etcd],
     consul,
   ]);
   const json = values.map((value) => JSON.stringify(value, null, pick([0, 1]))).join("\n");
   const file = pick(["", "\uFEFF", "\n "]) + json.replaceAll("\n", pick(["\n", "\r\n"]));
   const utf16 = () => Buffer.from(file.replace(/^\uFEFF?/, "\uFEFF"), "utf16le");
   const bytes = pick([Buffer.from(file), Buffer.from(file), utf16(), utf16().swap16()]);
-  const options = values === consul ? ({ format: "consul" } as const) : {};
+  const omitsValue = values[0] === etcd && kvs.some(({ value }) => value === undefined);
+  const options = values === consul ? ({ format: "consul" } as const) : { acceptLoss: omitsValue };
   return { pairs, options, bytes: random.nextInt(8) === 0 ? gzipSync(bytes) : bytes };
 }
 

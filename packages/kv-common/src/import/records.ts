@@ -304,7 +304,7 @@ export class RecordDecoder {
     // etcd omits an empty value, and every value with --keys-only. Consul's HTTP API writes null.
     if (!fields.has("value")) {
       if (origin === "consul") throw new InputError('"value" is missing', at);
-      this.warn("the entry has no value; an empty one is used", at);
+      this.lose("the entry has no value, as with --keys-only, so an empty one is stored", at);
     }
     const value = (fields.get("value") ?? "null").replace(/^null$/, '""');
     return {

@@ -267,7 +267,7 @@ function fieldSelector(layout: Layout, decoder: RecordDecoder): (row: Row) => Fi
         decoder.warn("the key begins or ends with white space, which is kept", { line });
       }
       if (layout.dialect.delimiter === "\t" && /\\[\\tnrxN]/.test(cell)) {
-        decoder.warn("backslash escapes are stored as they are written", { line });
+        decoder.lose("backslash escapes are stored as they are written", { line });
       }
       return [label, JSON.stringify(cell)];
     });

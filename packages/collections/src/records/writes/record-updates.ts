@@ -40,6 +40,8 @@ import { type Replaced, writeRecords } from "./writes.js";
  */
 const UPDATE_ATTEMPTS = 10_000;
 const RESERVED_FIELDS = ["#version", "__proto__"];
+const MONGODB_OPERATOR =
+  /^\$(set|setOnInsert|unset|inc|mul|min|max|rename|currentDate|push|pop|pull|pullAll|addToSet|bit)$/;
 
 type Fields = Record<string, unknown>;
 
@@ -117,6 +119,11 @@ function toPatch({ codec }: Context, id: string, given: unknown): Edit {
 
 function checkPatchedField(schema: StandardSchema | undefined, name: string, value: unknown): void {
   if (RESERVED_FIELDS.includes(name)) throw new TypeError(`patch() cannot set the field "${name}"`);
+  if (MONGODB_OPERATOR.test(name) && !declaresName(schema, name)) {
+    throw new TypeError(
+      `patch() takes the fields themselves, and would store ${show(name)} as one; pass { field: value } or { field: REMOVE }, or use update()`,
+    );
+  }
   if (name.includes(".") && !declaresName(schema, name)) {
     throw new TypeError(
       `patch() sets only top-level fields, and ${show(name)} has a dot; use update(), or patch ${show(name.split(".")[0])} as a whole`,
