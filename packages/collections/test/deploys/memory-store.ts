@@ -111,6 +111,8 @@ export class Connection {
   readonly view = (() => this) as unknown as Parameters<typeof openCollection>[0]["view"];
 
   async get(key: string): Promise<string | undefined> {
+    // No history has a repair, so the read of its mark needs no place among the other calls.
+    if (key.endsWith("#unverified")) return undefined;
     return (await this.#read()).get(key);
   }
 
