@@ -185,7 +185,10 @@ describe.each(["memory", "disk"] as const)("a damaged manifest, with a %s index"
 
 describe("without acceptLoss", () => {
   test.each([
-    ["a damaged record", (disk: MemoryFileSystem, path: string) => disk.flipBit(path, 100, 0)],
+    [
+      "a damaged record",
+      async (disk: MemoryFileSystem, path: string) => disk.flipBit(path, 100, 0),
+    ],
     ["a missing file", (disk: MemoryFileSystem, path: string) => disk.unlink(path)],
   ])("%s is not repaired, and nothing changes", async (_, damage) => {
     const { ports, fileSystem } = portsOver(await sampleStore());

@@ -19,7 +19,7 @@ async function fill(db: Bitcask, fixture: StoreFixture): Promise<void> {
     { type: "put", key: "password", value: "current" },
     { type: "delete", key: "erased-key" },
   ]);
-  await fixture.clock.advance(2000);
+  fixture.clock.advance(2000);
 }
 
 describe.each(["memory", "disk"] as const)("with a %s index", (index) => {
@@ -47,7 +47,7 @@ describe.each(["memory", "disk"] as const)("with a %s index", (index) => {
     await using copy = await Bitcask.open(TARGET, options);
     expect(await contentsOf(copy)).toEqual(await contentsOf(db));
     expect(copy.stats()).toMatchObject({ keys: 3, deadBytes: 0 });
-    await fixture.clock.advance(60_000);
+    fixture.clock.advance(60_000);
     expect(copy.has("later")).toBe(false);
   });
 });
