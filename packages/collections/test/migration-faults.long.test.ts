@@ -77,7 +77,7 @@ test.each(["store", "test server"])(
   },
 );
 
-test("a read-only query over large unmigrated records is refused only if it would miss one", async () => {
+test("a read-only query over large unmigrated records finds them", async () => {
   const { db, old } = await withOldWriter();
   const users = await openCollection(db, "c", LOGINS);
   await users.put({ id: -1, email: "a", login: "a" });
@@ -85,7 +85,8 @@ test("a read-only query over large unmigrated records is refused only if it woul
   const count = (login: string, readOnly: boolean) =>
     db.transaction((tx) => users.in(tx).by.login.count({ prefix: [login] }), { readOnly });
   expect(await count("a", true)).toBe(1);
-  await expect(count("u9", true)).rejects.toMatchObject({ code: "COLLECTION_INDEX_NOT_READY" });
+  await old.put({ id: 10, email: "U10", text: "x".repeat(600_000) });
+  expect(await count("u10", true)).toBe(1);
   expect(await count("u9", false)).toBe(1);
 });
 
@@ -302,8 +303,6 @@ test("a read fails if it cannot store the record's generated value", async () =>
     const links = await openCollection(db, "c", options);
     await links.put({ id: 2, token: "t" });
     await (await openCollection(db, "c", BARE)).put({ id: 1 });
-    const read = db.transaction((tx) => links.in(tx).get(1), { readOnly: true });
-    await expect(read).rejects.toMatchObject(refusal);
   }
   await using db = await Bitcask.open("/db", { ports, readOnly: true });
   const [links, onError] = [await openCollection(db, "c", options), vi.fn()];
@@ -344,7 +343,7 @@ test.each(RARE_DEFAULTS)(
   },
 );
 
-test("with an opaque schema, opening samples a few records, and later reads refuse missed defaults", async () => {
+test("with an opaque schema, opening finds a default that only the last record needs", async () => {
   const { db } = await openStore();
   const old = await openCollection(db, "c", BY_STATE);
   await old.putMany(range(1_500).map((id) => ({ id, kind: "a", state: "done" })));
@@ -352,12 +351,6 @@ test("with an opaque schema, opening samples a few records, and later reads refu
   const opaque = { "~standard": { ...RARE_DEFAULTS[2]!["~standard"], vendor: "opaque" } };
   const options = { ...BY_STATE, schema: opaque as never } as typeof BY_STATE;
   const tasks = await openCollection(db, "c", options);
-  await expect(tasks.get(1_500)).rejects.toMatchObject({
-    code: "COLLECTION_INDEX_NOT_READY",
-    message: expect.stringContaining("call build()"),
-  });
-  await tasks.build();
-  expect(await tasks.get(1_500)).toMatchObject({ state: "open" });
   expect(await tasks.by.state.count({ prefix: ["open"] })).toBe(1);
 
   await old.put({ id: 1_501, kind: "b" });
@@ -404,7 +397,7 @@ test("opening does not scan all records if the schema declares no default for an
   // The only write notes that the schema converts the field.
   const noted = definition.replace(
     '"state":"ready"',
-    '"state":"ready","derived":true,"converted":["state"]',
+    '"state":"ready","derived":true,"converted":["state"],"computed":[{"path":"state","kind":"coerce"}]',
   );
-  expect([reads, await dump()]).toEqual([8, [[key, noted], ...records]]);
+  expect([reads, await dump()]).toEqual([0, [[key, noted], ...records]]);
 });

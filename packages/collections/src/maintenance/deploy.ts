@@ -141,10 +141,13 @@ export async function deployAll(context: Context, options: BuildOptions): Promis
   const text = await retrying(() => store.get(layout.definitionKey, call));
   const definition = text === undefined ? undefined : definitions.parse(text);
   let stored = await register(context, definition, false, options);
-  await registerConversions(context, call, true);
+  await registerConversions(context, call);
   stored = await registerDefaults(context, stored, call);
   stored = await abandonOldChecks(context, stored, call);
   stored = await migrate(context, stored, options);
+  // A changed function does not show in the schema's structure, but it does in the records.
+  await registerConversions(context, call, true);
+  stored = (definitions.last as Definition).stored;
   await deleteDropped(context, stored, call);
   await buildIndexes(context, stored, stored.indexes, options);
   await repairBigints(context, call);

@@ -32,7 +32,7 @@ interface Outdated {
 const searches = new Memory(() => ({ hasPassed: false }));
 
 /**
- * @param isThorough whether to check the records for the conversions that are listed already
+ * @param isThorough whether to check the records for the computations that are listed already
  * @throws CollectionError `COLLECTION_DEFINITION_CHANGED` if a record needs a migration
  */
 export async function registerConversions(
@@ -51,7 +51,7 @@ export async function registerConversions(
   const isDoubtful = (index: StoredIndex): boolean =>
     (isThorough || computed.hidesDefaults) &&
     index.state !== "building" &&
-    !computed.of(index).every(isDefault);
+    computed.of(index).length > 0;
   const unchecked = indexes.filter((index) => isUnchecked(updated(index.stored)));
   const checked = indexes.filter((index) => unchecked.includes(index) || isDoubtful(index.stored));
   const lacking = await findLacking(context, checked, options, isThorough);

@@ -155,7 +155,7 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
    *
    * The callback runs again if something that it read has changed, so it should have no side
    * effects. Its writes are applied at most once, even if a response is lost. With `readOnly` it
-   * runs once, on a snapshot.
+   * runs on a snapshot, and never conflicts.
    * @returns what the callback returned in the run that committed
    * @throws what `callback` throws, with nothing written; ClientError `CLIENT_TIMEOUT`, the reasons
    *   `CONFLICT`, `TRANSACTION_TOO_LARGE` and `TRANSACTION_MISUSED`, and the errors of a put

@@ -14,12 +14,11 @@ import {
 import { partOf } from "./structure.js";
 
 /**
- * A date counts as a `string` and a bigint as a `number`, as in an index, and `other` is null, an object or an array. `unknown` may be any
- * kind. `derived` says that a transform of an enclosing object may compute the field, and
- * `converted` that the schema may store another value than it was given, such as in lower case.
+ * A date counts as a `string` and a bigint as a `number`, as in an index, and `other` is null, an
+ * object or an array. `unknown` may be any kind. `derived` says that a transform of an enclosing
+ * object may compute the field.
  */
-export type StoredKind =
-  "string" | "number" | "boolean" | "other" | "unknown" | "derived" | "converted";
+export type StoredKind = "string" | "number" | "boolean" | "other" | "unknown" | "derived";
 
 type Steps = readonly string[];
 
@@ -62,18 +61,11 @@ function kindsAt(schema: Schema | undefined, steps: Steps): StoredKind[] {
   if (type === "transform" || type === "effects" || hasValibotTransform(def))
     return transformed(steps);
   if (step !== undefined && overwrites(def)) return transformed(steps);
-  const converts = overwrites(def) || def.coerce === true || def.out !== undefined;
-  const kinds = kindsWithin(schema, def, type, steps);
-  return step === undefined && converts ? [...kinds, "converted"] : kinds;
+  return kindsWithin(schema, def, type, steps);
 }
 
-/** Zod 3 names its checks by `kind`. */
 function overwrites({ checks = [] }: Details): boolean {
-  return checks.some(
-    (check) =>
-      check._zod?.def.check === "overwrite" ||
-      ["trim", "toLowerCase", "toUpperCase"].includes(Object(check).kind),
-  );
+  return checks.some((check) => check._zod?.def.check === "overwrite");
 }
 
 function kindsWithin(schema: Schema, def: Details, type: string, steps: Steps): StoredKind[] {
@@ -128,7 +120,7 @@ function kindOfValue(value: unknown): StoredKind {
 }
 
 function transformed(steps: Steps): StoredKind[] {
-  return steps.length === 0 ? ["unknown", "converted"] : ["unknown", "derived"];
+  return steps.length === 0 ? ["unknown"] : ["unknown", "derived"];
 }
 
 /** A scalar has no fields, but a value of unknown kind may have any. */
