@@ -197,9 +197,13 @@ test.each<Migration>([addToken, (one) => ({ at: new Date(), ...one })])(
     await old.putMany([{ id: 1 }, { id: 2 }]);
     let event = (await watch.next()).value;
     while (event.type !== "put") event = (await watch.next()).value;
-    expect(await json("c#r#n:a1")).toEqual({ ...event.record, "#version": 1 });
+    const asStored = (record: unknown) => ({
+      ...JSON.parse(JSON.stringify(record)),
+      "#version": 1,
+    });
+    expect(await json("c#r#n:a1")).toEqual(asStored(event.record));
     const kept = await links.update(2, () => undefined);
-    expect(await json("c#r#n:a2")).toEqual({ ...kept, "#version": 1 });
+    expect(await json("c#r#n:a2")).toEqual(asStored(kept));
   },
 );
 
@@ -251,7 +255,7 @@ test("a timestamp that a migration converts is not mistaken for a generated valu
   const convert: Migration = (one) => ({ ms: Date.parse(one.created), ...one });
   const notes = await openCollection(db, "c", { ...BARE, migrations: [allow("ms", convert)] });
   const created = new Date();
-  await old.put({ id: 1, created });
+  await old.put({ id: 1, created: created.toJSON() });
   const note = await db.transaction((tx) => notes.in(tx).get(1), { readOnly: true });
   expect(note).toMatchObject({ ms: created.getTime() });
 });

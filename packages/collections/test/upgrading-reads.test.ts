@@ -201,7 +201,7 @@ test("a record that has no room for a constant default is still read", async () 
 
 test("an older version does not bring back a field that a migration has removed", async () => {
   const { db, users } = await deploy(User.extend({ plan: z.string().default("free") }));
-  const migrations = [allow("no-plan", ({ plan: _, ...user }) => user)];
+  const migrations = [allow("no-plan", ({ id, name }) => ({ id, name }))];
   const newer = await openCollection(db, "users", { key: "id", migrations, schema: User.strict() });
   expect(await users.get(1)).toMatchObject({ plan: "free" });
   expect(await newer.get(1)).toEqual({ id: 1, name: "Ada" });

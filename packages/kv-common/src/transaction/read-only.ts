@@ -1,4 +1,4 @@
-/** `transaction(fn, { readOnly: true })`: one run on a snapshot, with nothing to validate. */
+/** `transaction(fn, { readOnly: true })`: a run on a snapshot, with nothing to validate. */
 
 import { type ChurnSet, runCallback, type Settled, sleep } from "@titan/platform";
 import { classifyError } from "../api/errors.js";
@@ -48,8 +48,7 @@ export class ReadOnlyCall<V, K extends Key, W, Read extends KeyRead>
     line: Admission,
     backend: SnapshotBackend<Read>,
     coding: TransactionCoding<V, K, W>,
-    options: RunOptions,
-    attempt: number,
+    { options, attempt }: { readonly options: RunOptions; readonly attempt: number },
   ) {
     super(readers, line, options);
     this.attempt = attempt;

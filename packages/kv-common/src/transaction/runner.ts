@@ -118,12 +118,13 @@ export class TransactionRunner {
     attempt: number = 1,
   ): Promise<T> {
     const backend = newBackend();
+    const run = { options, attempt };
     const again = (timeoutMs: number): Promise<T> => {
       const rest = { ...options, timeoutMs, independent: true };
       return this.runReadOnly(newBackend, coding, callback, rest, attempt + 1);
     };
     return this.#start("reads", backend, callback, options, ({ line }) =>
-      new ReadOnlyCall(this.#readers, line, backend, coding, options, attempt).run(callback, again),
+      new ReadOnlyCall(this.#readers, line, backend, coding, run).run(callback, again),
     );
   }
 

@@ -167,7 +167,7 @@ export class World {
       };
       return runner.scanAndFetch({ keyspace, read }, options);
     }
-    if (kind === "read-only") return runner.runReadOnly(backend, coding, callback, options);
+    if (kind === "read-only") return runner.runReadOnly(() => backend, coding, callback, options);
     if (collection === undefined) return runner.run(backend, coding, callback, options);
     const write: RecordWrite = {
       group: collection,

@@ -90,7 +90,7 @@ function kindsWithin(schema: Schema, def: Details, type: string, steps: Steps): 
 
 function hasValibotTransform({ pipe: [first, ...actions] = [] }: Definition): boolean {
   if (actions.some(({ kind }) => kind === "transformation" || kind === "schema")) return true;
-  return first !== undefined && hasValibotTransform(first as Definition);
+  return first !== undefined && hasValibotTransform(first);
 }
 
 function scalarsOf(type: string, def: Details): StoredKind[] {
