@@ -16,7 +16,8 @@ import { NAME, World } from "./world.js";
 
 const FIRST_SEED = seedFrom(process.env, 1);
 const RUNS = Number(process.env["TITAN_RUNS"] ?? (process.env["TITAN_SEED"] ? 1 : 80));
-const LAST_RELEASE = await importLastRelease();
+/** A planted bug is only in this build, so all programs then run on it. */
+const LAST_RELEASE = process.env["TITAN_PLANT"] ? undefined : await importLastRelease();
 const CHECK_KEYS = `${NAME}#build##`;
 const ROUNDS = 4;
 const CALLS_PER_ROUND = 6;

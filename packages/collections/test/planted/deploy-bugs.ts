@@ -17,8 +17,8 @@ export const DEPLOY_BUGS = [
   {
     name: "a migration runs twice",
     file: "src/records/codec/migrating-codec.ts",
-    before: "of this.migrations.slice(first))",
-    after: "of this.migrations)",
+    before: "const migrations = this.migrations.slice(version);",
+    after: "const migrations = version < this.version ? this.migrations : [];",
     breaks: "a migration sees only records that lack it",
   },
   {
