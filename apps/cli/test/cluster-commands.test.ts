@@ -1,5 +1,6 @@
 /** Commands that look at a cluster and give it orders. */
 import type { ClusterStatus } from "@titan/client";
+import { ClientError } from "@titan/client";
 import { describe, expect, test, vi } from "vitest";
 import { balancerOf } from "./cluster-of-three.js";
 import { titan } from "./rig.js";
@@ -196,30 +197,26 @@ describe("commands that change the cluster", () => {
     expect([code, stderr]).toEqual([0, expect.stringMatching(warning)]);
   });
 
-  test.each([
-    [3, true, 2],
-    [3, false, 0],
-    [4, true, 0],
-  ])(
-    "leave with %i nodes, of one that responds: %s, exits with %i",
-    async (length, reachable, exit) => {
-      const nodes = Array.from({ length }, (_, at) => node(`n${at + 1}`));
-      nodes[1] = { ...node("n2"), reachable };
-      const client = clientOf({ ...CLUSTER, nodes, replicationFactor: 3 });
-      const call = vi.spyOn(client.admin, "leave").mockResolvedValue({ replicas: 1 });
-      const { code, stderr } = await titan(["leave", "n2", "--force"], { client });
-      expect([code, call.mock.calls.length]).toEqual([exit, exit === 0 ? 1 : 0]);
-      expect(stderr.includes("--allow-fewer-replicas")).toBe(exit === 2);
-    },
-  );
+  test("leave names its flag if too few nodes would remain, and passes it on", async () => {
+    const client = clientOf();
+    const message = "2 nodes cannot hold 3 replicas of each shard: use allowFewerReplicas";
+    const refusal = {
+      code: "CLIENT_FAILED_PRECONDITION",
+      outcome: "not-applied",
+      message,
+    } as const;
+    const call = vi.spyOn(client.admin, "leave").mockRejectedValue(new ClientError(refusal));
+    const { code, stderr } = await titan(["leave", "n2", "--force"], { client });
+    expect([code, stderr]).toEqual([2, expect.stringContaining("use --allow-fewer-replicas")]);
+    await titan(["leave", "n2", "--allow-fewer-replicas"], { client });
+    const passed = call.mock.calls.map(([, options]) => options?.allowFewerReplicas);
+    expect(passed).toEqual([undefined, true]);
+  });
 
   test("leave succeeds although the status cannot be read afterwards", async () => {
     const client = clientOf();
     vi.spyOn(client.admin, "leave").mockResolvedValue({ replicas: 0 });
-    const before = await client.status();
-    vi.spyOn(client, "status")
-      .mockResolvedValueOnce(before)
-      .mockRejectedValue(new Error("the node has exited"));
+    vi.spyOn(client, "status").mockRejectedValue(new Error("the node has exited"));
     expect((await titan(["leave", "n2"], { client })).code).toBe(0);
   });
 

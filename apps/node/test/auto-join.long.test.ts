@@ -100,7 +100,7 @@ test("the only listed node finds its cluster by a seed, and a departed one joins
   await caughtUp(first);
   expect(mapOf(first).clusterId).toBe(mapOf(nodes[1]).clusterId);
 
-  await client.admin.leave("n2");
+  await client.admin.leave("n2", { allowFewerReplicas: true });
   await nodes[2].left;
   await nodes[2].close();
   const foreign = join(root, "n2", "lost+found");

@@ -146,6 +146,32 @@ describe("admin commands", () => {
     expect(node.orders).toEqual(["leave n2", "stay n2", "pause", "resume", "transfer 3 n1"]);
   });
 
+  test.each([
+    [3, true, undefined, false],
+    [3, true, true, true],
+    [3, false, undefined, true],
+    [4, true, undefined, true],
+  ])(
+    "leave with %i nodes, of one that responds: %s, with allowFewerReplicas %s, is sent: %s",
+    async (length, reachable, allowFewerReplicas, isSent) => {
+      const nodes = Array.from({ length }, (_, at) => ({
+        node: { number: at + 1, nodeId: `n${at + 1}`, state: NodeState.ACTIVE },
+        reachable: at !== 1 || reachable,
+      }));
+      node.cluster = ClusterStatus.create({ nodes, replicationFactor: 3 });
+      const left = client.admin.leave("n2", { force: true, allowFewerReplicas });
+      const refusal = {
+        code: "CLIENT_FAILED_PRECONDITION",
+        outcome: "not-applied",
+        message: expect.stringMatching(/2 nodes cannot hold 3 replicas.* allowFewerReplicas/),
+      };
+      expect(await left.catch((error: unknown) => error)).toMatchObject(
+        isSent ? { replicas: 5 } : refusal,
+      );
+      expect(node.orders).toHaveLength(isSent ? 1 : 0);
+    },
+  );
+
   test("with wrong arguments are refused before anything is sent", async () => {
     await expect(client.admin.leave("")).rejects.toThrow(TypeError);
     await expect(client.admin.stay(undefined as never)).rejects.toThrow(TypeError);

@@ -2,6 +2,7 @@
 
 import type { ClusterNodeStatus, ClusterStatus } from "@titan/client";
 import { UsageError } from "../errors.js";
+import { isClientError } from "../failure.js";
 import { counted, formatDuration, table } from "../output/format.js";
 import type { Colors } from "../output/printer.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
@@ -143,8 +144,10 @@ async function leave(
     await client.admin.stay(node, call);
     return print.done(`${node} stays`, { node, leaves: false });
   }
-  if (!flags.allowFewerReplicas) checkEnoughRemain(await clusterOf(context), node);
-  const { replicas } = await client.admin.leave(node, { ...call, force: flags.force });
+  const { force, allowFewerReplicas } = flags;
+  const { replicas } = await client.admin
+    .leave(node, { ...call, force, allowFewerReplicas })
+    .catch(withFlagAdvice);
   const progress =
     replicas === 0
       ? "is leaving or has left; it keeps no replicas"
@@ -155,20 +158,10 @@ async function leave(
   if (cluster !== undefined) await warnOfFewReplicas(context, cluster, [node]);
 }
 
-/**
- * A node that is down may always leave: the shards already lack its replicas, and its replacement
- * may need its address.
- */
-function checkEnoughRemain({ nodes, replicationFactor }: ClusterStatus, leaving: string): void {
-  const active = nodes.filter(({ state }) => state === "active");
-  if (!active.some(({ nodeId, reachable }) => nodeId === leaving && reachable)) return;
-  const kept = active.length - 1;
-  // The cluster itself refuses to remove its last node.
-  if (kept >= replicationFactor || kept === 0) return;
-  throw new UsageError(
-    `${counted(kept, "node")} cannot hold ${replicationFactor} replicas of each shard: add a node ` +
-      "first, or accept that with --allow-fewer-replicas",
-  );
+/** Throws the error. A refusal for too few remaining nodes names the flag in place of the SDK's option. */
+function withFlagAdvice(error: unknown): never {
+  if (!isClientError(error) || !error.message.includes("allowFewerReplicas")) throw error;
+  throw new UsageError(error.message.replace("allowFewerReplicas", "--allow-fewer-replicas"));
 }
 
 /** Warns if the nodes that remain without `leaving` are too few for the replication factor. */

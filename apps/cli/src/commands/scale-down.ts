@@ -70,7 +70,9 @@ async function scaleDown(
       problem = `waiting for ${leaving.join(", ")} to leave`;
       for (const { nodeId, state } of surplus) {
         removed.add(nodeId);
-        if (state === "active") await client.admin.leave(nodeId, call).catch(ignoreOutage);
+        if (state !== "active") continue;
+        // `surplusNodes` has checked what remains after all of them.
+        await client.admin.leave(nodeId, { ...call, allowFewerReplicas: true }).catch(ignoreOutage);
       }
     } else if (removed.size === 0 && (await hasNoSurplusHost(context, name, count, flags))) {
       break;

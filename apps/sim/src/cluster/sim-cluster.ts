@@ -218,10 +218,11 @@ export class SimCluster {
     // A lost node cannot hand over its quorum data.
     const { quorum, recovery } = this.scenario;
     const force = node.isRetired && Boolean(quorum ?? recovery?.keyspaces.includes("carts"));
+    const options = { force, allowFewerReplicas: true };
     const pending = force ? ["active", "draining"] : ["active"];
     operator.run(async () => {
       while (pending.includes(this.entryOf(node)?.state ?? "")) {
-        await operator.call(`leave ${node.id}`, (sdk) => sdk.admin.leave(node.id, { force }));
+        await operator.call(`leave ${node.id}`, (sdk) => sdk.admin.leave(node.id, options));
         await operator.process.sleep(1_000);
       }
       await operator.sdk.close();

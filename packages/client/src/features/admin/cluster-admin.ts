@@ -4,9 +4,11 @@ import { checkOptions } from "@titan/platform";
 import type { Keyspace } from "@titan/proto";
 import type { Caller } from "../../call/caller.js";
 import { REPEATABLE_WRITE } from "../../call/retry-policies.js";
+import { notApplied } from "../../model/errors.js";
 import { CALL_OPTIONS, checkOptional } from "../../model/options.js";
 import { checkCount } from "../../model/quorum-options.js";
 import type { CallOptions } from "../../model/requests.js";
+import { type NodeStatus, nodeStatus } from "./cluster-status.js";
 
 /**
  * Any node accepts these calls, and those about nodes, leaders and the balancer may be repeated.
@@ -22,6 +24,8 @@ export interface ClusterAdmin {
   init(options?: InitOptions): Promise<InitStatus>;
   /**
    * Drains a node, a few replicas at a time, and removes it from the cluster. Its process then ends.
+   * Rejects with `CLIENT_FAILED_PRECONDITION` if the node is running, and fewer nodes than the
+   * replication factor would remain.
    * @returns how many replicas still have to move
    */
   leave(nodeId: string, options?: LeaveOptions): Promise<{ readonly replicas: number }>;
@@ -74,6 +78,8 @@ export interface LeaveOptions extends CallOptions {
    * are lost, so use it only for a node that will not return. @default false
    */
   readonly force?: boolean | undefined;
+  /** Accepts that too few nodes remain, so that each shard loses a replica. @default false */
+  readonly allowFewerReplicas?: boolean | undefined;
 }
 
 export interface CreateKeyspaceOptions extends CallOptions {
@@ -111,6 +117,30 @@ export interface KeyspaceInfo {
 }
 
 const QUORUM_SETTINGS = { r: true, w: true, sloppy: true, savedRules: true } as const;
+const LEAVE_OPTIONS = { ...CALL_OPTIONS, force: true, allowFewerReplicas: true } as const;
+
+/**
+ * A node that is down may always leave: the shards already lack its replicas, and its replacement
+ * may need its address.
+ */
+function checkEnoughRemain({ cluster, endpoint }: NodeStatus, leaving: string): void {
+  if (cluster === undefined) return;
+  const { nodes, replicationFactor } = cluster;
+  const active = nodes.filter(({ state }) => state === "active");
+  if (!active.some(({ nodeId, reachable }) => nodeId === leaving && reachable)) return;
+  const kept = active.length - 1;
+  // The cluster itself refuses to remove its last node.
+  if (kept >= replicationFactor || kept === 0) return;
+  const message =
+    `${kept === 1 ? "1 node" : `${kept} nodes`} cannot hold ${replicationFactor} replicas of each ` +
+    "shard: add a node first, or accept that with allowFewerReplicas";
+  const metadata = { nodes: String(kept), replication_factor: String(replicationFactor) };
+  throw notApplied("CLIENT_FAILED_PRECONDITION", message, {
+    reason: "CLUSTER_STATE",
+    metadata,
+    endpoint,
+  });
+}
 
 export function createClusterAdmin(caller: Caller): ClusterAdmin {
   const leave = async (nodeId: string, cancel: boolean, options: LeaveOptions | undefined) => {
@@ -133,7 +163,21 @@ export function createClusterAdmin(caller: Caller): ClusterAdmin {
       const { answer } = await caller.call("initCluster", { dryRun }, options);
       return { ...answer, clusterId: answer.clusterId || undefined };
     },
-    leave: (nodeId, options) => leave(nodeId, false, options),
+    async leave(nodeId, options) {
+      checkOptions(options, LEAVE_OPTIONS, "admin.leave()");
+      checkNodeId(nodeId);
+      const { allowFewerReplicas = false, timeoutMs = caller.options.timeoutMs } = options ?? {};
+      if (typeof allowFewerReplicas !== "boolean") {
+        throw new TypeError("allowFewerReplicas must be true or false");
+      }
+      if (allowFewerReplicas) return leave(nodeId, false, options);
+      const { clock } = caller.context;
+      const startMs = clock.monotonicMs();
+      const { endpoint, answer } = await caller.call("getStatus", {}, options);
+      checkEnoughRemain(nodeStatus(endpoint, answer), nodeId);
+      const leftMs = Math.max(1, Math.ceil(timeoutMs - (clock.monotonicMs() - startMs)));
+      return leave(nodeId, false, { ...options, timeoutMs: leftMs });
+    },
     stay: async (nodeId, options) => void (await leave(nodeId, true, options)),
     pauseBalancer: (options) => setBalancer(true, options),
     resumeBalancer: (options) => setBalancer(false, options),
