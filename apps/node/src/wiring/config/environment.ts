@@ -9,12 +9,6 @@ export const COMPAT_VARIABLE = "TITAN_COMPAT";
 /** Set by the image's entrypoint. It enables the container defaults. */
 export const CONTAINER_VARIABLE = "TITAN_CONTAINER_HOSTNAME";
 
-/** Variables of the `titan` command, of applications and of the deployment files. */
-const OF_CLIENTS =
-  /^TITAN_(ENDPOINTS|URL|HISTORY|IN_CONTAINER|TOKEN(_FILE)?|LOCK_\w+|TLS_INSECURE_SKIP_VERIFY|VERSION)$/;
-/** Variables of the test tools, which the nodes that they start inherit. */
-const OF_TESTS =
-  /^TITAN_(DIR|SEED|RUNS|SECONDS|STRIDE|KILLS|THOROUGH|PLANT|MUTANTS|RECORD|WRITE_GOLDEN|SCREENSHOTS|RAFT_CONFORMANCE_DIR|REQUIRE_(PROMTOOL|SEAWEEDFS|NODE_\d+))$/;
 /** Kubernetes sets these for each service whose name begins with "titan". */
 const SERVICE_LINK = /^\w*(_SERVICE_(HOST|PORT)|_PORT_\d+_|_PORT=(tcp|udp|sctp):)/;
 
@@ -35,26 +29,24 @@ export function readVariables(
   });
 }
 
-/** @throws ConfigError that names each `TITAN_` variable that no program of Titan reads */
+/**
+ * Other `TITAN_` variables may belong to the `titan` command, an application or a deployment.
+ * @throws ConfigError that names each one that resembles a setting, and is none
+ */
 export function checkVariableNames(environment: Environment): void {
-  const known = [
-    ...SETTING_NAMES.map(variableOf),
-    CONFIG_VARIABLE,
-    COMPAT_VARIABLE,
-    CONTAINER_VARIABLE,
-  ];
-  const isRead = (name: string): boolean =>
-    known.includes(name) || OF_CLIENTS.test(name) || OF_TESTS.test(name);
+  const known = [...SETTING_NAMES.map(variableOf), CONFIG_VARIABLE, COMPAT_VARIABLE];
   const problems = Object.entries(environment)
     .filter(([name, value = ""]) => value !== "" && /^\s*TITAN_/i.test(name))
     // On Windows, a variable is found by its name in any case.
     .filter(
-      ([name, value]) => !(isRead(name.toUpperCase()) && environment[name.toUpperCase()] === value),
+      ([name, value]) =>
+        !(known.includes(name.toUpperCase()) && environment[name.toUpperCase()] === value),
     )
     .filter(([name, value]) => !SERVICE_LINK.test(`${name}=${value}`))
-    .map(
-      ([name]) =>
-        `environment variable ${name} is not a setting: correct or unset it${didYouMean(name, known)}`,
-    );
+    .flatMap(([name]) => {
+      const advice = didYouMean(name, known);
+      if (advice === "") return [];
+      return `environment variable ${name} is not a setting: correct or unset it${advice}`;
+    });
   if (problems.length > 0) throw new ConfigError(problems.join("\n"));
 }

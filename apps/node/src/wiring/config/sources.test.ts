@@ -5,6 +5,7 @@ import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { flagOf, SETTING_NAMES, variableOf } from "../../model/settings/settings.js";
 import { decodeValidText } from "../../model/settings/text-file.js";
+import { checkVariableNames } from "./environment.js";
 import { type Config, describeSources, loadConfig } from "./load-config.js";
 import { ConfigError, type Environment } from "./sources.js";
 
@@ -81,13 +82,23 @@ test("printed defaults, service links and client variables give no warning", () 
   expect(load({ file: JSON.stringify(settings), env })).toMatchObject({ settings, warnings: [] });
 });
 
+test("variables of deployments, clients and tests, which resemble no setting, are allowed", () => {
+  const names =
+    `IMAGE KEYSPACE PORT HOST TAG TIMEOUT CONTAINER CONTAINER_HOSTNAME ENDPOINTS URL HISTORY
+    IN_CONTAINER TOKEN TOKEN_FILE LOCK_KEY LOCK_TOKEN LOCK_RUNS TLS_INSECURE_SKIP_VERIFY VERSION DIR SEED RUNS
+    SECONDS STRIDE KILLS THOROUGH PLANT MUTANTS RECORD WRITE_GOLDEN SCREENSHOTS RAFT_CONFORMANCE_DIR
+    REQUIRE_PROMTOOL REQUIRE_SEAWEEDFS REQUIRE_NODE_26`.split(/\s+/);
+  const environment = Object.fromEntries(names.map((name) => [`TITAN_${name}`, "x"]));
+  expect(() => checkVariableNames(environment)).not.toThrow();
+});
+
 test.each<[string, Input]>([
   ["holds no node, but /etc/data does", { file: "{}", data: "/etc/data" }],
   ["but /etc/here does", { file: '{"dataDir":"here"}', data: "/etc/here" }],
   ['did you mean "TITAN_ROOT_TOKEN_FILE"', { env: { TITAN_ROOT_TOKEN: "x" } }],
   ['did you mean "TITAN_ZONE"', { env: { "\uFEFFTITAN_ZONE": "x" } }],
   ["titan_zone is not a setting", { env: { titan_zone: "x" } }],
-  ["TITAN_PORT is not a setting", { env: { TITAN_PORT: "7500" } }],
+  ['did you mean "TITAN_TLS_CERT_FILE"', { env: { TITAN_TLS_CERT: "c" } }],
   ["nested too deeply", { file: `{"peers":${"[".repeat(100_000)}${"]".repeat(100_000)}}` }],
   ["too many entries", { file: `{"join":[${"1,".repeat(2_000)}]}` }],
   ["line 2 is not valid UTF-8", { file: Buffer.from('{\n"dataDir":"/é"}', "latin1") }],
