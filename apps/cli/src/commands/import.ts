@@ -256,8 +256,8 @@ Formats, detected from the content, also with gzip, or in UTF-16 with a byte ord
 Strings are stored as text, and other JSON values as JSON. --base64 and --hex decode strings; for JSON lines
 they also need --format jsonl, and an export needs neither.
 In a record, {"base64":"…"} and {"hex":"…"} are bytes, unless you select its fields. "ttlMs" counts from now,
-unless there is an "expiresAtMs"; an entry is skipped if that has passed. A repeated key needs --accept-loss,
-and its last entry wins. Keys of a collection that already has data, or of an existing queue, are refused.
+unless there is an "expiresAtMs"; an entry is skipped if that has passed. A key that is repeated with another value or expiry
+needs --accept-loss, and its last entry wins. Keys of a collection that already has data, or of an existing queue, are refused.
 
 A file is checked whole before the first write. A pipe has no known end, so it is stored as it arrives, up to
 the first invalid entry. --dry-run only checks, also against the server if it can reach one.

@@ -119,6 +119,15 @@ test.each<[string, string, ImportOptions?]>([
   ['{"key":"a","value":1}\n{"key":"a","value":2,"sibling":true}', "only the newest sibling"],
   ['{"key":"a","value":1}\n{"key":"a","value":2}', "line 2: the key occurs earlier"],
   ["key,value\na,1\nb,2\na,3", "line 4: the key occurs earlier"],
+  [
+    '{"key":"a","value":1}\n{"key":"a","value":1,"expiresAtMs":4102444800000}',
+    "line 2: the key occurs earlier",
+  ],
+  [
+    '{"key":"a","value":1}\n{"key":"a","value":2,"sibling":true}\n{"key":"a","value":1}',
+    "line 3: the key occurs earlier",
+    { handlesSiblings: true },
+  ],
   ['{"key":"a","value":1,"sibling":true}', "does not follow"],
   ["key,,value\na,,1\nb,x,2", "line 3: column 2 has no heading"],
   ["key,value,expiresAtMs\na,1,1.8E+12", "may be rounded"],

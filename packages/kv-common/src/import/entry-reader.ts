@@ -1,7 +1,7 @@
 /**
  * The streaming reader of `titan import`, `titan batch` and `bitcask load`. It decodes the input to
  * text (`text.ts`), detects its format, and yields its entries. On the way it refuses losses, such
- * as by a repeated key, and collects warnings.
+ * as by a key with two values, and collects warnings.
  */
 import { CollectionGuard, type EntryLister } from "./collection-guard.js";
 import { InputError, type Position } from "./input-error.js";
@@ -125,7 +125,13 @@ export class EntryReader {
     }
     const { isBatch, isPlain, ignoresRepeats } = decoder.options;
     if (isBatch === true || isPlain === true || ignoresRepeats === true) return;
-    if (seen.add(key) || entry.isSibling === true) return;
+    if (entry.isSibling === true) {
+      // The key now has several values, which no later entry repeats.
+      seen.add(key);
+      return;
+    }
+    const expiry = `${entry.ttlMs ?? ""} ${entry.expiresAtMs ?? ""}`;
+    if (seen.put(key, entry.value, expiry) !== "changed") return;
     if (decoder.keyName === "key") {
       decoder.lose("the key occurs earlier in the input, and only its last value is kept", entry);
     } else {

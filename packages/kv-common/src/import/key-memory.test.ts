@@ -29,6 +29,31 @@ test.each<[string, (at: number) => string]>([
   }
 });
 
+test.each([0, 1_000, 10_000_000])(
+  "with %i bytes of memory, a repeated key is compared with its last value",
+  (bytes) => {
+    using memory = new KeyMemory(bytes);
+    const model = new Map<string, string>();
+    for (let at = 0; at < 12_000; at++) {
+      const key = String(at < 5_000 ? at : (at * 7_919) % 3_001);
+      const value = String(at % 5 === 0);
+      const earlier = model.get(key);
+      const repeat = earlier === value ? "same" : "changed";
+      assert.equal(memory.put(Buffer.from(key), value), earlier === undefined ? "new" : repeat);
+      model.set(key, value);
+    }
+  },
+);
+
+test("the import reader accepts an exactly repeated row without a warning", async () => {
+  async function* source(): AsyncGenerator<Uint8Array> {
+    yield Buffer.from("key,value\ntea,4\njam,3\ntea,4\n");
+  }
+  const reader = new EntryReader();
+  expect(await Array.fromAsync(reader.read(source()))).toHaveLength(3);
+  expect(reader.warnings).toEqual([]);
+});
+
 test("the import reader refuses a repeat of a key that is beyond its memory", async () => {
   async function* source(): AsyncGenerator<Uint8Array> {
     for (let at = 0; at < 300; at++)

@@ -9,7 +9,7 @@ import { InputError } from "./input-error.js";
 
 const CACHE_KIB = 32 * 1024;
 /** 128 bits, so that no two keys of an input have the same digest. */
-const DIGEST_DIGITS = 32;
+export const DIGEST_DIGITS = 32;
 const CIPHER = "aes-256-ctr";
 const IV_BYTES = 16;
 
