@@ -61,7 +61,13 @@ export class StoppedMidway extends Error {
 }
 
 export interface CommandFailureDetails {
-  readonly code: "EXPIRY_LATE" | "LOCK_NOT_FREE" | "LOCK_LOST" | "NOT_STARTED" | "CLIENT_TIMEOUT";
+  readonly code:
+    | "EXPIRY_LATE"
+    | "LOCK_NOT_FREE"
+    | "LOCK_LOST"
+    | "LOCK_CHILDREN_OVERDUE"
+    | "NOT_STARTED"
+    | "CLIENT_TIMEOUT";
   readonly advice: string | undefined;
   /** Whether the command may have done something, such as taking a lock. */
   readonly outcome: Outcome;

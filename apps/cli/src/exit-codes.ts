@@ -21,6 +21,8 @@ export const EXIT = Object.freeze({
   lockNotFree: 121,
   /** `lock`: the lock was lost, and the command was terminated. */
   lockLost: 122,
+  /** `lock`: processes outlived the command for too long, and were terminated. */
+  lockChildrenOverdue: 123,
   /** `lock`: the command could not be run. Shells use this number too. */
   commandNotRun: 126,
   /** `lock`: there is no such command. Shells use this number too. */

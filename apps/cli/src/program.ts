@@ -163,6 +163,7 @@ Exit codes:
                                     7  doctor, records: problem found
 
   121  lock: wait timed out         122  lock: lost while the command ran
+  123  lock: children ran too long
 
 'titan help <command>' explains a command. TITAN_ENDPOINTS names servers, NO_COLOR turns colours off.
 `;

@@ -144,6 +144,25 @@ describe("lock", () => {
   });
 
   test.each([
+    [[], 3_600_000],
+    [["--wait-children", "5s"], 5_000],
+  ])("with %j, ends those children after %i ms, and then releases the lock", async (flags, ms) => {
+    const { system, release, ended } = await locking(["k", ...flags, "--", "cmd"]);
+    system.pids.push(2);
+    system.end({ code: 0 });
+    await system.advance(ms - 1_000);
+    expect(system.kills).toEqual([]);
+    await system.advance(1_000);
+    expect(system.kills).toEqual(["SIGTERM"]);
+    expect(release).not.toHaveBeenCalled();
+    system.pids = [];
+    await system.advance(100);
+    const { code, stderr } = await ended;
+    expect([code, stderr]).toEqual([123, expect.stringContaining("--wait-children")]);
+    expect(release).toHaveBeenCalledOnce();
+  });
+
+  test.each([
     ["SIGTERM", 143],
     ["Ctrl-C", 130],
     ["the loss of the lock", 122],

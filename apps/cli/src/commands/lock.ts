@@ -18,6 +18,7 @@ import { type BypassFlags, noteWrites, refuseOwned, withBypass } from "./collect
 
 const DEFAULT_TTL_MS = 10_000;
 const MIN_TTL_MS = 1_000;
+const DEFAULT_CHILDREN_WAIT_MS = 3_600_000;
 /** Processes that outlive the command, such as a `tee` of its output, are named after this time. */
 const QUIET_MS = 2_000;
 /** The pauses between searches for those processes, before and after that time. */
@@ -29,6 +30,7 @@ interface LockFlags extends BypassFlags {
   readonly ttl?: number;
   /** Is `false` with `--no-wait`. */
   readonly wait?: number | false;
+  readonly waitChildren?: number;
 }
 
 export function registerLock(program: CliCommand): void {
@@ -52,6 +54,10 @@ export function registerLock(program: CliCommand): void {
     .option("--ttl <duration>", ttlHelp, parseTtl)
     .durationOption("--wait <duration>", "maximum time to wait for the lock (default: 24h)", DAY_MS)
     .option("--no-wait", "fail immediately if the lock is held")
+    .durationOption(
+      "--wait-children <duration>",
+      "maximum time for processes that outlive the command (default: 1h)",
+    )
     .examples(HELP)
     .run(lockAndRun);
 }
@@ -84,7 +90,7 @@ async function lockAndRun(
     const env = { TITAN_LOCK_KEY: keyText, TITAN_LOCK_TOKEN: String(lock.token) };
     const lease = (lock as Lock & { [LEASE_TERM](): LeaseTerm })[LEASE_TERM]();
     const start = (): RunningProcess => ports.runProcess(command, args, env, lease);
-    exitCode = await supervise(start, lock.signal, lease, context);
+    exitCode = await supervise(start, lock.signal, lease, flags, context);
   } finally {
     await lock.release().catch((error: unknown) => (failure = failureOf(error, endpoints)));
   }
@@ -131,6 +137,7 @@ async function supervise(
   start: () => RunningProcess,
   lost: AbortSignal,
   lease: LeaseTerm,
+  { waitChildren = DEFAULT_CHILDREN_WAIT_MS }: LockFlags,
   context: CommandContext,
 ): Promise<ExitCode> {
   const { ports, print } = context;
@@ -144,13 +151,16 @@ async function supervise(
     const end = await Promise.race([running.ended, lost.aborted || once(lost, "abort")]);
     /** The signal that has ended the wait for the command's children. */
     let lateSignal: PassedSignal | undefined;
+    let isOverdue = false;
     if (typeof end === "object" && "code" in end && !lost.aborted && !isSignalled) {
       // Background processes ignore a terminal's Ctrl-C, so from now on it interrupts this one.
       const terminated = new AbortController();
       stopListening();
       stopListening = ports.onSignal(() => terminated.abort(), "SIGTERM");
       const signal = AbortSignal.any([lost, terminated.signal, context.call.signal]);
-      if (await untilChildrenExit(running, signal, context)) return toChildExitCode(end.code);
+      const children = await untilChildrenExit(running, waitChildren, signal, context);
+      if (children === "exited") return toChildExitCode(end.code);
+      isOverdue = children === "overdue";
       lateSignal = terminated.signal.aborted ? "SIGTERM" : "SIGINT";
     }
     const isLost = lost.aborted;
@@ -161,6 +171,7 @@ async function supervise(
       await print.warn(`these processes could not be terminated: ${survivors.join(", ")}`);
     }
     if (isLost) throw lockLost(lost.reason);
+    if (isOverdue) throw childrenOverdue(waitChildren);
     if (lateSignal !== undefined) return toChildExitCode(128 + constants.signals[lateSignal]);
     // Shells report a command that a signal has ended as 128 plus the signal's number.
     return toChildExitCode(
@@ -175,26 +186,28 @@ async function supervise(
 /**
  * Waits for the processes that the command has left running, except those that it has detached on
  * purpose.
- * @returns false if `signal` has ended the wait
  */
 async function untilChildrenExit(
   running: RunningProcess,
+  maxMs: number,
   signal: AbortSignal,
   { ports: { clock }, print }: CommandContext,
-): Promise<boolean> {
+): Promise<"exited" | "overdue" | "aborted"> {
+  const endMs = clock.monotonicMs() + maxMs;
   const quietUntilMs = clock.monotonicMs() + QUIET_MS;
   let isQuiet = true;
   for (let pids = running.killAll(0, true); pids.length > 0; pids = running.killAll(0, true)) {
+    if (clock.monotonicMs() >= endMs) return "overdue";
     if (isQuiet && clock.monotonicMs() >= quietUntilMs) {
       isQuiet = false;
       const text =
         `the command has left processes running (${pids.join(", ")}); the lock is held until ` +
-        "they exit. Start a service that does not need it with setsid";
+        `they exit, for at most ${formatDuration(maxMs)}. Start a service that does not need it with setsid`;
       // A stalled output must not delay the end of the processes if the lock is lost.
       void print.aside(text, { waitingFor: pids });
     }
     await sleep(clock, isQuiet ? POLL_MS.quiet : POLL_MS.later, signal).catch(() => {});
-    if (signal.aborted) return false;
+    if (signal.aborted) return "aborted";
   }
   running.stopWatchdog();
   const detached = running.killAll(0, false);
@@ -204,7 +217,7 @@ async function untilChildrenExit(
         `setsid or nohup (${detached.join(", ")}), which keep running without the lock`,
     );
   }
-  return true;
+  return "exited";
 }
 
 function noAnswer(
@@ -242,6 +255,18 @@ function lockLost(reason: unknown): CommandFailure {
   });
 }
 
+function childrenOverdue(maxMs: number): CommandFailure {
+  const message = `processes of the command still ran ${formatDuration(maxMs)} after its end, and were terminated`;
+  return new CommandFailure(message, {
+    code: "LOCK_CHILDREN_OVERDUE",
+    advice:
+      "Let the command wait for them, or allow more time with --wait-children. Start a service that " +
+      "does not need the lock with setsid.",
+    outcome: "unknown",
+    exitCode: EXIT.lockChildrenOverdue,
+  });
+}
+
 const HELP = `
 The command receives TITAN_LOCK_KEY, the key as given here, and TITAN_LOCK_TOKEN, a fencing token that increases
 with each holder. No lock can stop a request that is already on its way, so let other services reject
@@ -251,6 +276,7 @@ Exits with the command's exit code, or 128 plus the signal number. Other exit co
   121  the lock was not acquired in time; the command was not run
   122  the lock was lost while the command ran: it was sent SIGTERM, and SIGKILL after 5s
        or just before the lock expires, whichever comes first
+  123  the command's child processes outlived it by more than --wait-children, and were terminated
   126  the command could not be run
   127  the command was not found
 
