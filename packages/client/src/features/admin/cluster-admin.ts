@@ -1,9 +1,11 @@
 /** Administers a cluster: its nodes, leaders, balancer and keyspaces. */
 
+import { withTimeLeft } from "@titan/kv-common";
 import { checkOptions } from "@titan/platform";
 import type { Keyspace } from "@titan/proto";
 import type { Caller } from "../../call/caller.js";
 import { REPEATABLE_WRITE } from "../../call/retry-policies.js";
+import { wholeMs } from "../../model/call-scope.js";
 import { notApplied } from "../../model/errors.js";
 import { CALL_OPTIONS, checkOptional } from "../../model/options.js";
 import { checkCount } from "../../model/quorum-options.js";
@@ -175,8 +177,8 @@ export function createClusterAdmin(caller: Caller): ClusterAdmin {
       const startMs = clock.monotonicMs();
       const { endpoint, answer } = await caller.call("getStatus", {}, options);
       checkEnoughRemain(nodeStatus(endpoint, answer), nodeId);
-      const leftMs = Math.max(1, Math.ceil(timeoutMs - (clock.monotonicMs() - startMs)));
-      return leave(nodeId, false, { ...options, timeoutMs: leftMs });
+      const leftMs = wholeMs(startMs + timeoutMs - clock.monotonicMs());
+      return leave(nodeId, false, withTimeLeft(options, timeoutMs, leftMs));
     },
     stay: async (nodeId, options) => void (await leave(nodeId, true, options)),
     pauseBalancer: (options) => setBalancer(true, options),
