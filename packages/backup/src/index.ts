@@ -4,6 +4,7 @@ export { followBackup } from "./continuous/follow.js";
 export { inspectFeed, verifyFeed } from "./continuous/inspect.js";
 export { isFeed } from "./continuous/location.js";
 export { backup } from "./create/backup.js";
+export { decodeManifest, encodeManifest } from "./format/manifest-file.js";
 export { inspectBackup, readBackup, verifyBackup } from "./format/verify.js";
 export type { ClusterConnection, Probe } from "./model/connection.js";
 export {

@@ -8,13 +8,14 @@ import { Buffer } from "node:buffer";
 import { realpath } from "node:fs/promises";
 import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import type { BackupContents, BackupManifest } from "@titan/client/backup";
+import type { BackupContents, BackupManifest, VerifyOptions } from "@titan/client/backup";
 import { posixCode, reasonOf } from "@titan/platform";
 import { decodeText } from "@titan/platform/text";
 import { absolute, child, isGone, isUrl, namesIn, readAt, writeAt } from "./backup-locations.js";
 import { bucketPlace, COMPLETE, datedName, directoryPlace } from "./backup-series-places.js";
 
 type Signal = AbortSignal | undefined;
+type Reading = Pick<VerifyOptions, "encryptionKey" | "signal">;
 
 /**
  * Matches a note file inside a dated backup. The note has the path of an incremental backup that
@@ -22,14 +23,13 @@ type Signal = AbortSignal | undefined;
  */
 const DEPENDENT = /^needed-by-[\da-f]{32}$/;
 
-export interface SeriesSteps {
+export interface SeriesSteps extends Reading {
   create(path: string): Promise<unknown>;
   /** Verifies a backup with the current key. */
   inspect(path: string): Promise<BackupContents>;
   warn(text: string): Promise<void>;
   /** The time after which a backup in object storage is named. @default now */
   readonly nowMs?: number;
-  readonly signal?: Signal;
 }
 
 interface Dated {
@@ -62,7 +62,7 @@ export async function addToSeries(
       if (!COMPLETE.test(basename(other)) || (await isGone(other, signal))) return;
       await steps.warn(uncounted(other, error));
     };
-    const found = await manifestOf(other, signal, onFailure);
+    const found = await manifestOf(other, steps, onFailure);
     if (found === undefined) continue;
     if (!manifest.foreign?.includes(found.id)) others.push({ path: other, manifest: found });
     else await steps.warn(uncounted(other, "it may be from another copy of this cluster"));
@@ -83,14 +83,14 @@ export async function noteDependent(
   base: string,
   id: string,
   path: string | undefined,
-  signal?: Signal,
+  reading: Reading = {},
 ): Promise<void> {
-  for (const directory of await datedBackupsOf(base, signal)) {
+  for (const directory of await datedBackupsOf(base, reading)) {
     const note = child(directory, `needed-by-${id}`);
     // A series in a bucket may be pruned from a machine that cannot see local paths. In that case
     // the note names itself, so that it never looks obsolete.
     const isVisible = path !== undefined && (isUrl(path) || !isUrl(directory));
-    await writeAt(note, absolute(isVisible ? path : note), signal);
+    await writeAt(note, absolute(isVisible ? path : note), reading.signal);
   }
 }
 
@@ -98,10 +98,11 @@ export async function noteDependent(
  * Finds the dated backups that `base` refers to. There can be two, because a series may have been
  * copied and `--keep` may run on either copy.
  */
-async function datedBackupsOf(base: string, signal: Signal): Promise<string[]> {
+async function datedBackupsOf(base: string, reading: Reading): Promise<string[]> {
+  const { signal } = reading;
   const named = (isUrl(base) ? base : await realpath(base)).replace(/manifest\.json$/, "");
   const found = COMPLETE.test(basename(named)) ? [absolute(named)] : [];
-  const manifest = await manifestOf(base, signal);
+  const manifest = await manifestOf(base, reading);
   // The manifests of earlier releases do not name their series.
   const series = manifest?.series;
   if (manifest === undefined || !series) return found;
@@ -110,7 +111,7 @@ async function datedBackupsOf(base: string, signal: Signal): Promise<string[]> {
   const names = isUrl(series) ? await namesIn(series, signal).catch(() => []) : undefined;
   const dated = names?.filter((name) => COMPLETE.test(name)).map((name) => child(series, name));
   for (const path of dated?.reverse() ?? [original]) {
-    const candidate = await manifestOf(path, signal);
+    const candidate = await manifestOf(path, reading);
     if (candidate?.id === manifest.id) return [...new Set([...found, path])];
   }
   if (found.length > 0 || !base.endsWith(".json")) return found;
@@ -216,7 +217,7 @@ async function dependentOf(
 /** The manifest in a directory, or one that `--manifest` wrote, if it is readable. */
 async function manifestOf(
   path: string,
-  signal: Signal,
+  { encryptionKey, signal }: Reading,
   onFailure?: (error: unknown) => Promise<void>,
 ): Promise<BackupManifest | undefined> {
   const file = path.endsWith(".json") ? path : child(path, "manifest.json");
@@ -229,9 +230,11 @@ async function manifestOf(
   if (bytes === undefined) return undefined;
   try {
     const manifest = JSON.parse(decodeText(bytes)) as BackupManifest;
-    return Array.isArray(manifest.shards) ? manifest : undefined;
-  } catch {
-    await onFailure?.("its manifest is damaged");
+    if (!("sealed" in manifest)) return Array.isArray(manifest.shards) ? manifest : undefined;
+    const { decodeManifest } = await import("@titan/client/backup");
+    return await decodeManifest(bytes, { encryptionKey });
+  } catch (error) {
+    await onFailure?.((error as Error).name === "BackupError" ? error : "its manifest is damaged");
     return undefined;
   }
 }

@@ -121,13 +121,13 @@ async function createBackup(
   path: string,
   flags: BackupFlags,
   more: Pick<BackupOptions, "series"> = {},
-): Promise<BackupManifest> {
+): Promise<Pick<BackupOptions, "encryptionKey"> & { manifest: BackupManifest }> {
   const { client, ports, print } = context;
   const isStream = path === "-";
   if (isStream && print.streams.isTerminal) {
     throw new UsageError("a backup is binary: pipe it somewhere, or name a directory");
   }
-  const { backup } = await import("@titan/client/backup");
+  const { backup, encodeManifest } = await import("@titan/client/backup");
   const { base, stale, allowMissingShards } = flags;
   const options = {
     ...(await transferOptions(flags, context)),
@@ -146,9 +146,9 @@ async function createBackup(
       };
       return backup(client, isStream ? ports.stdout : path, { ...options, ...more, onProgress });
     });
-    await file?.write(`${JSON.stringify(manifest, undefined, 2)}\n`);
+    await file?.write(await encodeManifest(manifest, { encryptionKey: options.encryptionKey }));
     await file?.commit();
-    return manifest;
+    return { manifest, encryptionKey: options.encryptionKey };
   } catch (error) {
     throw stopped(error, keys, isStream || flags.keep !== undefined, flags);
   }
@@ -156,12 +156,12 @@ async function createBackup(
 
 async function runBackup(context: CommandContext, path: string, flags: BackupFlags): Ending {
   const { print } = context;
-  const manifest = await createBackup(context, path, flags);
+  const { manifest, encryptionKey } = await createBackup(context, path, flags);
   const dependent = path === "-" ? flags.manifest : path;
   if (flags.base !== undefined) {
-    await noteDependent(flags.base, manifest.id, dependent, context.call.signal).catch(
-      (error: unknown) =>
-        print.warn(`--keep may remove the base of this backup: ${reasonOf(error)}`),
+    const reading = { encryptionKey, signal: context.call.signal };
+    await noteDependent(flags.base, manifest.id, dependent, reading).catch((error: unknown) =>
+      print.warn(`--keep may remove the base of this backup: ${reasonOf(error)}`),
     );
   }
   const text = summarize(manifest);
@@ -187,7 +187,7 @@ async function runSeries(
     inspect: (one) => inspectBackup(one, options),
     warn: (text) => context.print.warn(text),
     nowMs: context.ports.clock.wallMs(),
-    signal: options.signal,
+    ...options,
   });
   const lines = [`path       ${path}`, ...removed.map((old) => `removed    ${old}`)];
   await context.print.done([summarize(manifest), ...lines].join("\n  "), manifest);

@@ -87,7 +87,7 @@ test("siblings, TTLs and settings survive a resumed, incremental backup and rest
     backup(client, path("full"), { ...secret, ...interruptedIn("backup") }),
   ).rejects.toThrow("interrupted");
   const full = await backup(client, path("full"), { ...secret, resume: true });
-  expect(full).toMatchObject({ version: 2, keys: 1_102 });
+  expect(full).toMatchObject({ version: 4, keys: 1_102 });
   await client.keyspace("carts").delete("item:7", { consistency: "all" });
   await client.keyspace("carts").put("item:8", "changed", { consistency: "all" });
   await backup(client, path("next"), { ...secret, base: full });

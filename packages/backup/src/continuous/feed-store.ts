@@ -111,7 +111,7 @@ interface Opened<Record> {
 
 type Secret = VerifyOptions["encryptionKey"];
 
-const VERSIONS = { oldest: FORMAT_VERSION.feed, current: FORMAT_VERSION.feed };
+const VERSIONS = [FORMAT_VERSION.feed];
 
 export class FeedStore {
   readonly storage: BackupStorage;

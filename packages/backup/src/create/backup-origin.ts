@@ -5,10 +5,11 @@
 
 import { resolve } from "node:path";
 import type { ShardPin } from "@titan/proto";
+import { decodeManifest } from "../format/manifest-file.js";
 import { MANIFEST_FILE } from "../format/sources.js";
 import type { ClusterCalls } from "../model/cluster-calls.js";
 import { isStorageOutage, mismatch } from "../model/errors.js";
-import { type BackupManifest, type BackupPlan, parseManifest } from "../model/manifest.js";
+import type { BackupManifest, BackupPlan } from "../model/manifest.js";
 import type { BackupOptions } from "../model/options.js";
 import {
   type CurrentSite,
@@ -43,9 +44,8 @@ interface Rival {
  * written into it.
  */
 export async function readSeries(
-  series: string | undefined,
+  { series, encryptionKey, signal }: BackupOptions,
   destination: unknown,
-  signal: AbortSignal | undefined,
 ): Promise<BackupManifest[]> {
   if (!series || typeof destination !== "string") return [];
   if (!(isUrl(destination) ? destination : resolve(destination)).startsWith(series)) return [];
@@ -55,7 +55,7 @@ export async function readSeries(
     if (!name.endsWith("Z/")) continue;
     try {
       const bytes = await readObject(storage, name + MANIFEST_FILE);
-      if (bytes !== undefined) found.push(parseManifest(bytes, name));
+      if (bytes !== undefined) found.push(await decodeManifest(bytes, { encryptionKey }));
     } catch (error) {
       // Retention neither counts nor removes a backup that it cannot read.
       if (isUrl(series) && isStorageOutage(error)) throw error;

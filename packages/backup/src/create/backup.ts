@@ -6,7 +6,7 @@
 import { randomBytes } from "node:crypto";
 import { checkOptions } from "@titan/platform";
 import type { ShardPin } from "@titan/proto";
-import { Frames } from "../format/frames.js";
+import { framesOf, unsealed } from "../format/manifest-file.js";
 import { BackupWriter, incompleteWarning } from "../format/records.js";
 import { checkPins, inDoubtWarning, SPLIT_TRANSACTIONS } from "../format/rescue.js";
 import { openDirectorySink, streamSink } from "../format/sinks.js";
@@ -93,7 +93,7 @@ export async function backup(
   }
   const calls = new ClusterCalls(connection, options);
   const base = await loadBase(options);
-  const others = await readSeries(options.series, destination, signal);
+  const others = await readSeries(options, destination);
   for (let starts = 1; ; starts += 1) {
     const sink = isDirectory
       ? await openDirectorySink(target, options.resume === true)
@@ -127,8 +127,8 @@ async function loadBase({ base, encryptionKey, signal }: BackupOptions) {
         (await verifyBackup(base, { encryptionKey, signal })))
       : checkManifest(base, "the manifest of the base");
   // A chain is restored with one key, so another key must be refused now.
-  await Frames.open(Buffer.from(manifest.header, "base64"), encryptionKey, "the base");
-  return manifest;
+  const frames = await framesOf(manifest, { encryptionKey }, "the base");
+  return unsealed(manifest, frames, "the manifest of the base");
 }
 
 async function run(job: Job, mayResume: (error: unknown) => boolean): Promise<BackupManifest> {

@@ -77,7 +77,7 @@ test("a file that is not a backup, or has a newer format version, is refused", a
   await refused([Buffer.from('{"key":"a"}\n')], "BACKUP_FORMAT");
   const later = Buffer.concat(await write()).subarray(0, HEADER_BYTES);
   later.writeUInt16BE(3, 8);
-  await expect(verifyBackup(stream([later]))).rejects.toThrow(/version 3.*versions 1 to 2/);
+  await expect(verifyBackup(stream([later]))).rejects.toThrow(/version 3.*versions 1, 2, 4/);
 });
 
 test("an encrypted backup needs its key, and tampering is detected despite a recomputed checksum", async () => {

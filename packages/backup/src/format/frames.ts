@@ -16,18 +16,16 @@ import {
 import { NONCE_BYTES, seal, unseal } from "@titan/platform";
 import { BackupError, corrupt, incomplete } from "../model/errors.js";
 
-/** Version 1 has no quorum keyspaces. Version 3 is that of a continuous backup. */
-export const FORMAT_VERSION = { oldest: 1, current: 2, feed: 3 } as const;
-const BACKUP_VERSIONS = { oldest: FORMAT_VERSION.oldest, current: FORMAT_VERSION.current };
+/**
+ * Version 1 has no quorum keyspaces. Version 3 is that of a continuous backup. Version 4 is version 2
+ * with an encrypted manifest.
+ */
+export const FORMAT_VERSION = { oldest: 1, plain: 2, feed: 3, encrypted: 4 } as const;
+const BACKUP_VERSIONS = [FORMAT_VERSION.oldest, FORMAT_VERSION.plain, FORMAT_VERSION.encrypted];
 
 /** Gives the next `count` bytes, or fewer at the end. */
 export type ReadBytes = (count: number) => Promise<Buffer>;
 type Secret = string | Uint8Array | undefined;
-
-interface Versions {
-  readonly oldest: number;
-  readonly current: number;
-}
 
 const MAGIC = Buffer.from("TITANCLB");
 const AT = { version: 8, cipher: 10, salt: 12, keyCheck: 28, checksum: 44 } as const;
@@ -58,7 +56,10 @@ export class Frames {
     this.#key = key;
   }
 
-  static async create(secret: Secret, version: number = FORMAT_VERSION.current): Promise<Frames> {
+  static async create(
+    secret: Secret,
+    version: number = secret === undefined ? FORMAT_VERSION.plain : FORMAT_VERSION.encrypted,
+  ): Promise<Frames> {
     const header = Buffer.alloc(HEADER_BYTES);
     header.set(MAGIC);
     header.writeUInt16BE(version, AT.version);
@@ -77,7 +78,7 @@ export class Frames {
     header: Buffer,
     secret: Secret,
     name: string,
-    versions: Versions = BACKUP_VERSIONS,
+    versions: readonly number[] = BACKUP_VERSIONS,
   ): Promise<Frames> {
     checkHeader(header, name, versions);
     const refusal = (problem: string) => new BackupError("BACKUP_KEY", `${name} ${problem}`);
@@ -167,17 +168,17 @@ function decompress(bytes: Uint8Array): Buffer | Promise<Buffer> {
   return brotliDecompressSync(bytes, { maxOutputLength: MAX_FRAME_BYTES });
 }
 
-function checkHeader(header: Buffer, name: string, { oldest, current }: Versions): void {
+function checkHeader(header: Buffer, name: string, versions: readonly number[]): void {
   if (!header.subarray(0, MAGIC.length).equals(MAGIC.subarray(0, header.length))) {
     const message = `${name} is not a backup of a Titan cluster: specify one created by \`titan backup\``;
     throw new BackupError("BACKUP_FORMAT", message);
   }
   if (header.length < HEADER_BYTES) throw incomplete(name);
   const version = header.readUInt16BE(AT.version);
-  if (version < oldest || version > current) {
+  if (!versions.includes(version)) {
     const message =
-      `${name} has format version ${version}, and this release reads versions ${oldest} to ` +
-      `${current}: use the release that wrote it`;
+      `${name} has format version ${version}, and this release reads versions ` +
+      `${versions.join(", ")}: use the release that wrote it`;
     throw new BackupError("BACKUP_FORMAT", message);
   }
   if (!sha256(header.subarray(0, AT.checksum)).equals(header.subarray(AT.checksum))) {

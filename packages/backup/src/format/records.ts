@@ -15,6 +15,7 @@ import {
 } from "../model/manifest.js";
 import type { VerifyOptions } from "../model/options.js";
 import { Frames, HEADER_BYTES, type ReadBytes } from "./frames.js";
+import { manifestText } from "./manifest-file.js";
 import { type StoredRescue, verdictOf } from "./rescue.js";
 import type { Sink } from "./sinks.js";
 
@@ -203,7 +204,8 @@ export class BackupWriter {
     const lines = this.tally.doubts.map((doubt) => `${JSON.stringify(doubt)}\n`).join("");
     // An encrypted backup lists its transactions in doubt only inside the encrypted data.
     const isListed = lines !== "" && !manifest.encrypted;
-    await this.#sink.finish(manifest, isListed ? { [IN_DOUBT_FILE]: lines } : {});
+    const text = await manifestText(manifest, this.#frames);
+    await this.#sink.finish(text, isListed ? { [IN_DOUBT_FILE]: lines } : {});
     return manifest;
   }
 

@@ -1,7 +1,6 @@
 /** Writes the bytes of a backup to a directory or a stream. */
 import { throwIfAborted } from "@titan/platform";
 import { BackupError, io } from "../model/errors.js";
-import type { BackupManifest } from "../model/manifest.js";
 import type { BackupStream } from "../model/options.js";
 import { type BackupStorage, listNames } from "../model/storage.js";
 import type { ReadBytes } from "./frames.js";
@@ -14,7 +13,7 @@ export interface Sink {
     | undefined;
   write(bytes: Uint8Array): Promise<void>;
   /** Makes the backup durable and marks it as complete. A directory also gets `files`, by name. */
-  finish(manifest: BackupManifest, files?: Readonly<Record<string, string>>): Promise<void>;
+  finish(manifestText: string, files?: Readonly<Record<string, string>>): Promise<void>;
   /** Deletes the unfinished backup. A stream's sink lacks this method. */
   discard?(): Promise<void>;
   close(): Promise<void>;
@@ -73,12 +72,11 @@ export async function openDirectorySink(directory: BackupStorage, resume: boolea
       keep: (bytes) => data.keep(bytes),
     },
     write: (bytes) => data.write(bytes),
-    finish: async (manifest, files = {}) => {
+    finish: async (manifestText, files = {}) => {
       await data.finish();
       for (const [name, text] of Object.entries(files))
         await directory.write(name, Buffer.from(text));
-      const text = `${JSON.stringify(manifest, undefined, 2)}\n`;
-      await directory.write(MANIFEST_FILE, Buffer.from(text));
+      await directory.write(MANIFEST_FILE, Buffer.from(manifestText));
     },
     discard: () => data.discard(),
     close: async () => void (await Promise.allSettled([earlier?.close(), data.close()])),

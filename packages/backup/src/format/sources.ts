@@ -5,7 +5,7 @@ import { type FileHandle, open, readFile, stat, unlink } from "node:fs/promises"
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BackupError, incomplete, io } from "../model/errors.js";
-import { type BackupManifest, parseManifest } from "../model/manifest.js";
+import { parseManifest, type StoredManifest } from "../model/manifest.js";
 import type { BackupSource } from "../model/options.js";
 import {
   type BackupStorage,
@@ -29,7 +29,7 @@ export interface Source {
   readonly name: string;
   readonly size?: number;
   /** The manifest that a directory has beside its data. */
-  readonly manifest?: BackupManifest;
+  readonly manifest?: StoredManifest;
   /** The first pass over the bytes. */
   readonly read: ReadBytes;
   /** Begins a further pass. */
@@ -62,7 +62,7 @@ export async function openSource(
 export async function findManifest(
   path: string,
   signal?: AbortSignal,
-): Promise<BackupManifest | undefined> {
+): Promise<StoredManifest | undefined> {
   if ((await kindOf(path, signal)) === "directory")
     return manifestIn(openStorage(path, { signal }));
   if (!path.endsWith(".json")) return undefined;
@@ -86,7 +86,7 @@ async function kindOf(path: string, signal: AbortSignal | undefined) {
   return reader === undefined ? "directory" : "file";
 }
 
-async function manifestIn(directory: BackupStorage): Promise<BackupManifest> {
+async function manifestIn(directory: BackupStorage): Promise<StoredManifest> {
   const bytes = await readObject(directory, MANIFEST_FILE);
   if (bytes) return parseManifest(Buffer.from(bytes), locationOf(directory, MANIFEST_FILE));
   const { location } = directory;

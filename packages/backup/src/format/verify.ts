@@ -21,6 +21,7 @@ import {
   type VerifyOptions,
 } from "../model/options.js";
 import { Frames, HEADER_BYTES } from "./frames.js";
+import { unsealed } from "./manifest-file.js";
 import { type PageRecord, readRecords, Tally } from "./records.js";
 import { openSource, type Source } from "./sources.js";
 
@@ -147,7 +148,9 @@ async function verifySource(source: Source, options: VerifyOptions): Promise<Ver
   if (start === undefined || manifest?.keys !== keys || manifest.bytes !== bytes) {
     throw corrupt(name, "its contents differ from its manifest");
   }
-  if (checkManifest(manifest, name).checksum !== (source.manifest ?? manifest).checksum) {
+  const beside = source.manifest ?? manifest;
+  const isOwn = beside.header === checkManifest(manifest, name).header;
+  if (!isOwn || (await unsealed(beside, frames, name)).checksum !== manifest.checksum) {
     throw corrupt(name, "the manifest beside it belongs to another backup");
   }
   return { source, frames, tally, manifest, settings: start.settings };

@@ -1,4 +1,4 @@
-/** What a backup says about itself. It is not encrypted, and holds no keys, values or users. */
+/** What a backup says about itself. It holds no keys, values or users. */
 import { createHash } from "node:crypto";
 import { decodeText } from "@titan/platform/text";
 import type { QuorumSettings } from "@titan/proto";
@@ -118,22 +118,34 @@ export interface BackupManifest extends BackupPlan, BackupCounts {
   readonly checksum: string;
 }
 
+/** What the manifest file of an encrypted backup shows without its key. */
+export interface SealedManifest
+  extends Pick<BackupManifest, "version" | "id" | "startedAt" | "header" | "checksum"> {
+  /** The manifest as one frame that follows the header, in base64. */
+  readonly sealed: string;
+}
+
+export type StoredManifest = BackupManifest | SealedManifest;
+
 export function checksumOf(fields: object): string {
   return createHash("sha256").update(JSON.stringify(fields)).digest("hex");
 }
 
 /** @throws BackupError `BACKUP_CORRUPT` */
-export function checkManifest(manifest: BackupManifest, name: string): BackupManifest {
+export function checkManifest<Stored extends StoredManifest>(
+  manifest: Stored,
+  name: string,
+): Stored {
   const { checksum, ...fields } = manifest;
   if (checksum !== checksumOf(fields)) throw corrupt(name, "wrong checksum");
   return manifest;
 }
 
 /** Accepts the encodings and line ends that a copy may have got. @throws BackupError */
-export function parseManifest(bytes: Uint8Array, name: string): BackupManifest {
+export function parseManifest(bytes: Uint8Array, name: string): StoredManifest {
   const text = decodeText(bytes);
   try {
-    return checkManifest(JSON.parse(text) as BackupManifest, name);
+    return checkManifest(JSON.parse(text) as StoredManifest, name);
   } catch {
     throw corrupt(name, "it is not a manifest with a correct checksum");
   }

@@ -145,7 +145,10 @@ async function findFeed(
 async function refuseMoment(sources: readonly BackupInput[], { signal }: RestoreOptions) {
   const last = sources.at(-1);
   const manifest = typeof last === "string" ? await findManifest(last, signal) : undefined;
-  const moment = manifest === undefined ? "one moment" : `only the moment ${manifest.moment.to}`;
+  const moment =
+    manifest === undefined || "sealed" in manifest
+      ? "one moment"
+      : `only the moment ${manifest.moment.to}`;
   throw mismatch(
     `--at needs a continuous backup (titan backup --follow), and this one has ${moment}: omit --at`,
   );

@@ -19,6 +19,8 @@ export {
   type BackupSource,
   type BackupStorage,
   type BackupStream,
+  decodeManifest,
+  encodeManifest,
   type FeedInterval,
   type FeedSummary,
   type FollowOptions,
