@@ -161,3 +161,8 @@ test("text is stored unchanged, even if it could be a date or the label of a tot
     { id: "Total", since: "01/02/2027" },
   ]);
 });
+
+test("a row that is repeated exactly is stored once", async () => {
+  const { code, records } = await load("id,name\n7,Zoë\n8,Max\n7,Zoë\n");
+  expect([code, records]).toMatchObject([0, [{ id: 7, name: "Zoë" }, { id: 8 }]]);
+});

@@ -221,7 +221,7 @@ class Pass {
       reader.lose(loss, at);
     }
     const key = Buffer.from(describeValue(primaryKey));
-    if (!keys.add(key))
+    if (keys.put(key, json) === "changed")
       reader.lose(
         `the field "${collection.definition.key}" is not unique, so only the last record of a key is kept`,
         at,
