@@ -75,7 +75,7 @@ test.each(["default", "other", "quorum"])(
   "a node that was removed while away keeps its write to keyspace %s",
   async (keyspace) => {
     const { cluster } = await rollBack(keyspace);
-    await cluster.client("n1").admin.leave("n3");
+    await cluster.client("n1").admin.leave("n3", { allowFewerReplicas: true });
     const { map } = partsOf(cluster.node("n1")).cluster;
     await cluster.until("n3 has left", () => map.current.nodes[2]?.state === "left");
     await cluster.start("n3");

@@ -143,7 +143,7 @@ class Lifecycle {
     const [leaver] = shuffled(this.#staying);
     if (kind === 1 && this.#staying.length > FOUNDERS && leaver !== undefined) {
       await using client = this.#client();
-      await client.admin.leave(leaver.nodeId);
+      await client.admin.leave(leaver.nodeId, { allowFewerReplicas: true });
       this.#leavers.add(leaver);
       return `${leaver.id} leaves`;
     }
