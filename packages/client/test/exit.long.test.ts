@@ -2,8 +2,12 @@
 import { spawn } from "node:child_process";
 import { text } from "node:stream/consumers";
 import { expect, test } from "vitest";
-import { afterTest, startNode } from "./fakes/harness.js";
+import { PROBE_KEY } from "./fakes/fake-direct.js";
+import { FakeNode } from "./fakes/fake-node.js";
+import { afterTest } from "./fakes/harness.js";
 
+const CARRIERS = ["unary", "stream", "direct"] as const;
+type Carrier = (typeof CARRIERS)[number];
 const SDK = new URL("../dist/index.js", import.meta.url).href;
 
 /**
@@ -12,14 +16,16 @@ const SDK = new URL("../dist/index.js", import.meta.url).href;
  * arrived.
  * @returns what the process printed, and the number of those requests
  */
-async function run(pipelining: boolean, steps: string) {
-  const node = await startNode();
+async function run(carrier: Carrier, steps: string) {
+  const node = await FakeNode.start(0, true, carrier === "direct" ? carrier : "grpc");
+  afterTest(() => node.kill());
   node.beforePage = (page) => (page === 0 ? undefined : new Promise(() => {}));
   const program = `
     import { once } from "node:events";
     import { TitanClient } from ${JSON.stringify(SDK)};
-    const options = { pipelining: ${pipelining}, discovery: false, timeoutMs: 600_000 };
+    const options = { pipelining: ${carrier !== "unary"}, discovery: false, timeoutMs: 600_000 };
     const client = new TitanClient({ endpoints: ["${node.endpoint}"], ...options });
+    if (${carrier === "direct"}) while ((await client.get("${PROBE_KEY}")) === undefined);
     async function giveUp() {
       const stop = new AbortController();
       void once(process.stdin.resume(), "end").then(() => stop.abort());
@@ -41,23 +47,25 @@ async function run(pipelining: boolean, steps: string) {
   return { output, requests };
 }
 
-test.each([true, false])(
-  "a script exits before its cleanup has used up its ten tries (pipelining: %s)",
-  async (pipelining) => {
-    const { output, requests } = await run(pipelining, "await giveUp();");
+test.each(CARRIERS)(
+  "a script exits before its cleanup has used up its ten tries (%s)",
+  async (carrier) => {
+    const { output, requests } = await run(carrier, "await giveUp();");
     expect(output).toBe("CLIENT_ABORTED\n");
     expect(requests).toBeLessThan(10);
   },
 );
 
-test.each([true, false])(
-  "an open scan still keeps the process alive (pipelining: %s)",
-  async (pipelining) => {
-    const steps = `
+test.each(CARRIERS)("an open scan still keeps the process alive (%s)", async (carrier) => {
+  const steps = `
       for (const key of "abcde") await client.put(key, "value");
       await client.entries().next();
       await giveUp();
       setTimeout(() => process.stdout.write("alive", () => process.exit()), 3_000).unref();`;
-    expect((await run(pipelining, steps)).output).toBe("CLIENT_ABORTED\nalive");
-  },
-);
+  expect((await run(carrier, steps)).output).toBe("CLIENT_ABORTED\nalive");
+});
+
+test.each(CARRIERS)("a script that does not close its idle client exits (%s)", async (carrier) => {
+  const steps = `await client.put("k", "v"); console.log(await client.get("k"));`;
+  expect((await run(carrier, steps)).output).toBe("v\n");
+});
