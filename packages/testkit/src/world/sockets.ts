@@ -77,10 +77,6 @@ export class Socket extends EventEmitter {
     if (this.#unread.length > 0) process.nextTick(() => this.#flow());
   }
 
-  read(): Buffer | undefined {
-    return this.#unread.shift();
-  }
-
   unshift(chunk: Buffer): void {
     this.#unread.unshift(chunk);
   }

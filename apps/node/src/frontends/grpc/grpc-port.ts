@@ -73,7 +73,7 @@ export class GrpcPort {
   }
 
   /** @returns a function that drains the connection, if the connection has a client certificate */
-  #serve(socket: Socket, verdict: ConnectionVerdict): (() => void) | undefined {
+  #serve(socket: Socket, verdict: ConnectionVerdict, firstByte?: number): (() => void) | undefined {
     const connections = this.#tls?.grpcConnections;
     const peer = `${socket.remoteAddress}:${socket.remotePort}`;
     // One remote port can connect to two local addresses. They must not share an identity.
@@ -83,7 +83,7 @@ export class GrpcPort {
     }
     connections?.set(peer, verdict);
     socket.once("close", () => connections?.delete(peer));
-    if (isDirect(socket, verdict)) {
+    if (firstByte === FRAME.hello || (socket as TLSSocket).alpnProtocol === DIRECT_PROTOCOL) {
       // The client then stays with gRPC, which can explain a refusal.
       if (verdict.refusal !== undefined) return void socket.destroy();
       const retire = this.#direct.serve(socket, peer);
@@ -120,7 +120,7 @@ export class GrpcPort {
 /** The gate of a port without TLS. It passes a connection on, paused, once its first bytes are there. */
 function plaintextGate(
   clock: Clock,
-  serve: (socket: Socket, verdict: ConnectionVerdict) => void,
+  serve: (socket: Socket, verdict: ConnectionVerdict, firstByte?: number) => void,
 ): Gate {
   const connections = new NewConnections(clock);
   const accept = (socket: Socket): void => {
@@ -130,17 +130,10 @@ function plaintextGate(
       socket.pause();
       socket.unshift(first);
       connections.accept(socket, socket);
-      serve(socket, { isPlaintext: true });
+      serve(socket, { isPlaintext: true }, first[0]);
     });
   };
   return { accept, close: () => connections.close() };
-}
-
-function isDirect(socket: Socket, { isPlaintext }: ConnectionVerdict): boolean {
-  if (!isPlaintext) return (socket as TLSSocket).alpnProtocol === DIRECT_PROTOCOL;
-  const first = socket.read() as Buffer;
-  socket.unshift(first);
-  return first[0] === FRAME.hello;
 }
 
 function refuse(message: string) {

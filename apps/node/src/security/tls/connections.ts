@@ -117,16 +117,16 @@ export class Handshakes {
   }
 
   /**
-   * Calls `onReady` with a TLS socket, or with `raw`, paused, if that is plaintext. If the
-   * handshake fails, `raw` is closed instead. The caller limits how long it may take.
+   * Calls `onReady` with a TLS socket, or with `raw`, paused, and its first byte if that is
+   * plaintext. If the handshake fails, `raw` is closed instead. The caller limits how long it may take.
    */
-  accept(raw: Socket, onReady: (socket: Socket) => void): void {
+  accept(raw: Socket, onReady: (socket: Socket, firstByte?: number) => void): void {
     raw.on("error", () => raw.destroy());
     raw.once("data", (first: Buffer) => {
       raw.pause();
       raw.unshift(first);
       if (first[0] !== HANDSHAKE_RECORD) {
-        onReady(raw);
+        onReady(raw, first[0]);
         return;
       }
       const key = keyOf(raw);

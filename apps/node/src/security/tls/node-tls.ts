@@ -219,7 +219,11 @@ export class NodeTls {
    */
   gate(
     alpn: "grpc" | "http/1.1" | "any-http",
-    serve: (socket: Socket, verdict: ConnectionVerdict) => (() => void) | undefined,
+    serve: (
+      socket: Socket,
+      verdict: ConnectionVerdict,
+      firstByte?: number,
+    ) => (() => void) | undefined,
   ): { readonly accept: (raw: Socket) => void; readonly close: () => void } {
     // Nodes call the gRPC port too, so it asks for a certificate under every policy.
     const requestCert = alpn === "grpc" || this.#settings.tlsClientAuth !== "NoClientCert";
@@ -228,10 +232,10 @@ export class NodeTls {
     const accept = (raw: Socket): void => {
       connections.add(raw);
       const { generation } = this.#verified;
-      handshakes.accept(raw, (socket) => {
+      handshakes.accept(raw, (socket, firstByte) => {
         const verdict = checkConnection(socket, this.#settings);
         if (verdict.refusal === undefined) connections.accept(raw, socket);
-        const drain = serve(socket, verdict);
+        const drain = serve(socket, verdict, firstByte);
         if (drain === undefined || !(socket instanceof TLSSocket)) return;
         this.#verified.add(socket, generation, () => {
           drain();
