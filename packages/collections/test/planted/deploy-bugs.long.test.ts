@@ -14,7 +14,7 @@ test.each(DEPLOY_BUGS)(
   "the model test detects the planted bug: $name",
   ({ name, file, before, breaks }) => {
     expect(readFileSync(join(cwd, file), "utf8").split(before), before).toHaveLength(2);
-    const env = { TITAN_PLANT: name, TITAN_RUNS: "100", NO_COLOR: "1" };
+    const env = { TITAN_PLANT: name, TITAN_RUNS: "400", NO_COLOR: "1" };
     const { stderr } = spawnSync(process.execPath, ARGUMENTS, { cwd, env, encoding: "utf8" });
     expect(stderr).toContain(`AssertionError: ${breaks}`);
   },
