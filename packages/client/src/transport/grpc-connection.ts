@@ -150,7 +150,7 @@ export class GrpcConnection implements Connection {
       return this.#credentials.fail(error, authorization, signalOf(end));
     if (!(error instanceof AnswerTooLarge)) throw error;
     if ($case === "scan") return undefined;
-    return this.#callUnary($case as keyof UnaryCalls, value, signalOf(end), timeLeftMs);
+    return this.#callUnary($case, value, signalOf(end), timeLeftMs);
   }
 
   scanPage(
