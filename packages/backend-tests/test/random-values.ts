@@ -37,15 +37,21 @@ function temporalKinds(): { sorted: Record<string, SortedKind>; others: Maker[] 
   const { Instant, PlainDate, PlainDateTime, PlainTime } = Temporal;
   return {
     sorted: {
-      instants: { make: (random) => zoned(random).toInstant(), compare: Instant.compare },
-      days: { make: (random) => zoned(random).toPlainDate(), compare: PlainDate.compare },
+      instants: {
+        make: (random) => zoned(random).toInstant(),
+        compare: (a, b) => Instant.compare(a, b),
+      },
+      days: {
+        make: (random) => zoned(random).toPlainDate(),
+        compare: (a, b) => PlainDate.compare(a, b),
+      },
       "times of a day": {
         make: (random) => zoned(random).toPlainTime(),
-        compare: PlainTime.compare,
+        compare: (a, b) => PlainTime.compare(a, b),
       },
       "local times": {
         make: (random) => zoned(random).toPlainDateTime(),
-        compare: PlainDateTime.compare,
+        compare: (a, b) => PlainDateTime.compare(a, b),
       },
     },
     others: [
@@ -114,7 +120,7 @@ export function describeValue(value: unknown): string {
   const { name } = value.constructor;
   if (Symbol.iterator in value) return `${name}${describeValue([...(value as Iterable<unknown>)])}`;
   if (value instanceof Date) return `${name}(${value.getTime()})`;
-  if (name !== "Object") return `${name}(${String(value as URL)})`;
+  if (name !== "Object") return `${name}(${(value as URL).toString()})`;
   const fields = Object.entries(value).map(([field, part]) => `${field}:${describeValue(part)}`);
   return `{${fields.toSorted().join()}}`;
 }

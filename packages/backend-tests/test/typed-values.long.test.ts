@@ -58,7 +58,7 @@ describe.each(Object.entries(BACKENDS))(`on the %s (TITAN_SEED=${SEED})`, (_, st
   });
 
   test.each(Object.entries(VALUES))("values with %s", async (_name, values) => {
-    const db = text.view({ values }) as Db;
+    const db = text.view<unknown>({ values: values as never });
     const writes: Writes = {
       put: (row) => db.put("k", row),
       putMany: (row) => db.putMany([["k", row]]),

@@ -17,6 +17,7 @@ export {
   type Remove,
   type StandardSchema,
   stringValues,
+  type TemporalValue,
   type TitanStore,
   type Transaction,
   type TransactionCallback,

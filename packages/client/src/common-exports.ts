@@ -9,6 +9,7 @@ export type {
   Remove,
   StandardSchema,
   StoredEntry,
+  TemporalValue,
   TitanStore,
   Transaction,
   TransactionCallback,

@@ -150,8 +150,8 @@ test("keys have their declared types", async () => {
   expect(await byDay.patch(new Date(1), { id: 6n })).toStrictEqual({ id: 6n, day: new Date(1) });
   expect(await byId.delete(2n ** 70n + 1n)).toBe(true);
   await expect(byId.insert({ id: 5n, day: sent })).rejects.toThrow("record 5 of ids");
-  expectTypeOf(byId.get).parameter(0).toEqualTypeOf<bigint>();
-  expectTypeOf(byDay.get).parameter(0).toEqualTypeOf<Date>();
+  expectTypeOf<Parameters<typeof byId.get>[0]>().toEqualTypeOf<bigint>();
+  expectTypeOf<Parameters<typeof byDay.get>[0]>().toEqualTypeOf<Date>();
 });
 
 test("a bound of Temporal has to be of the stored type, and other types are not indexed", async () => {

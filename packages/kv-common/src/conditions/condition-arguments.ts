@@ -11,6 +11,7 @@
 import { isDeepStrictEqual, types } from "node:util";
 import { checkOptions, isRecord, reasonOf } from "@titan/platform";
 import { isDeepEqual } from "../values/deep-equal.js";
+import { findNumbers, isFraction, isRounded } from "../values/exact-json.js";
 import { toJsonData } from "../values/json-data.js";
 import { encodeJson, jsonText } from "../values/json-values.js";
 import { keptTypeOf, sortableText } from "../values/kept-types.js";
@@ -24,7 +25,6 @@ import {
   jsonOperandProblem,
   type Refine,
 } from "./conditions.js";
-import { findNumbers, isFraction, isRounded } from "./exact-json.js";
 
 export interface ConditionContext {
   readonly codec: ResolvedCodec<unknown>;

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 import { expect, expectTypeOf, test, vi } from "vitest";
 import type { TitanStore } from "../api/titan-store.js";
+import { checkConditionText, checkOperationText } from "../values/exact-json.js";
 import { resolveValues, type ValueSerializer } from "../values/values.js";
 import { parseCondition } from "./condition-arguments.js";
 import { ComparedValue, conditionHolds, conditionTest } from "./conditions.js";
-import { checkConditionText, checkOperationText } from "./exact-json.js";
 
 function compare(stored: string, operand: string, rounds = false): number {
   const value = new ComparedValue({ value: Buffer.from(stored) }, { rounds });

@@ -9,7 +9,6 @@
  */
 import type { Comparison } from "../api/requests.js";
 import { toLatin1 } from "../keys/key-span.js";
-import { jsonText } from "../values/json-values.js";
 import {
   canonicalJson,
   compareDecimals,
@@ -18,7 +17,8 @@ import {
   isRounded,
   type Rounding,
   toDecimal,
-} from "./exact-json.js";
+} from "../values/exact-json.js";
+import { jsonText } from "../values/json-values.js";
 
 /** Returns a corrected `order` for the stored `bytes`. */
 export type Refine = (bytes: Uint8Array, order: number, stored: ComparedValue) => number;

@@ -147,7 +147,8 @@ class Copier {
     if (json === null && kindOf(value) === "Date")
       this.#refuse("JSON cannot represent an invalid Date");
     // As in `JSON.stringify`, `toJSON` is not applied to its own result.
-    return isPlainObject(json) || json === value ? this.#parts(json as object) : this.copy(json);
+    if (json === value) return this.#parts(value);
+    return isPlainObject(json) ? this.#parts(json) : this.copy(json);
   }
 
   #parts(value: object): unknown {

@@ -15,7 +15,7 @@ export interface KeptType {
   readonly name: string;
   /** The JSON data that stands for a value. */
   write(value: never): unknown;
-  /** The inverse of `write`. For other data it throws, or returns a value with another JSON. */
+  /** The inverse of `write`. It throws for data that stands for no value. */
   read(json: never): unknown;
 }
 
@@ -25,6 +25,8 @@ type TemporalClasses = Record<string, { from(text: string, options?: object): un
 const CHUNK_BYTES = 8192;
 /** Each package has its own copy of this file, so `instanceof` would not find the placeholders of another. */
 const PLACEHOLDER: unique symbol = /* @__PURE__ */ Symbol.for("titan.placeholder");
+const ISO_DATE = /^(\d{4}|[+-]\d{6})-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
+const INTEGER = /^(0|-?[1-9]\d*)$/;
 const TEMPORAL = "Temporal.";
 const SORTED_TEMPORAL = ["Instant", "PlainDate", "PlainDateTime", "PlainTime"];
 
@@ -77,6 +79,18 @@ function temporal(name: string, write = (value: TemporalValue) => value.toJSON()
   return { name, write, read };
 }
 
+function toDate(text: string): Date {
+  const date = new Date(ISO_DATE.test(text) ? text : Number.NaN);
+  // The parser would turn February 30 into a day in March.
+  if (date.getUTCDate() === Number(text.slice(-16, -14))) return date;
+  throw new RangeError("not the JSON of a date");
+}
+
+function toBigint(text: string): bigint {
+  if (INTEGER.test(text)) return BigInt(text);
+  throw new RangeError("not the JSON of a bigint");
+}
+
 function toBase64(bytes: Uint8Array): string {
   let text = "";
   for (let at = 0; at < bytes.length; at += CHUNK_BYTES)
@@ -105,8 +119,8 @@ function writeInstant(instant: TemporalValue): string {
 
 /** Stored values refer to a type by its position, so a new one goes at the end. */
 export const KEPT_TYPES: readonly KeptType[] = [
-  { name: "Date", write: (date: Date) => date.toJSON(), read: (text: string) => new Date(text) },
-  { name: "bigint", write: (value: bigint) => `${value}`, read: (text: string) => BigInt(text) },
+  { name: "Date", write: (date: Date) => date.toJSON(), read: toDate },
+  { name: "bigint", write: (value: bigint) => `${value}`, read: toBigint },
   { name: "Uint8Array", write: toBase64, read: fromBase64 },
   // This is the JSON of `Buffer.prototype.toJSON`, which the programs of earlier releases expect.
   {
@@ -154,11 +168,7 @@ export function untyped(value: unknown): unknown {
 /** The value of `type` for which `json` stands, or `undefined` if it stands for none. */
 export function toKeptType(type: KeptType, json: unknown): unknown {
   try {
-    const value = type.read(json as never);
-    // Several texts can stand for one Temporal value, and its parser is strict.
-    const isExact =
-      isTemporal(type) || typeof json !== "string" || type.write(value as never) === json;
-    return isExact ? value : undefined;
+    return type.read(json as never);
   } catch {
     return undefined;
   }

@@ -26,7 +26,7 @@ export class SchemaInputs {
     const given = (): unknown => value;
     const input = (): unknown => this.#toInput(value);
     const data = (): unknown => this.#toData(value);
-    let refusal: unknown;
+    let refusal: Error | undefined;
     for (const toForm of wasRead ? [input, data, given] : [given, input, data]) {
       let form: unknown;
       let output: unknown;
@@ -34,7 +34,7 @@ export class SchemaInputs {
         form = toForm();
         output = conform(this.#schema, form);
       } catch (error) {
-        refusal ??= error;
+        refusal ??= error as Error;
         continue;
       }
       // A date does not fit `z.string()`, although its JSON does. An instance of a class does fit
@@ -43,7 +43,7 @@ export class SchemaInputs {
       if (change === undefined) return output;
       throw refusal ?? new TypeError(change);
     }
-    throw refusal;
+    throw refusal as Error;
   }
 
   /** Whether some field has an output that its schema would refuse, or replace by a fallback. */

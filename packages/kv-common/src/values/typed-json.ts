@@ -11,13 +11,15 @@
  *
  * *Data* is what such a text holds: JSON data whose leaves may also have kept types.
  */
-import { findNumbers, isFraction, isRounded } from "../conditions/exact-json.js";
+import { findNumbers, isFraction, isRounded } from "./exact-json.js";
 import { isUnavailable, KEPT_TYPES, type KeptType, keptTypeOf, toKeptType } from "./kept-types.js";
 
 const MARK = "\t \t \t";
 const TAB = 9;
 /** A note and its part, which is a string, the JSON of a `Buffer`, or a whole value's integer. */
 const NOTED = /\t( +)("[^"\\\t]*"|\{"type":"Buffer","data":\[[\d,]*\]\}|-?\d+$)/g;
+/** The start of the notes after those of the types that every runtime has. */
+const LATER_NOTE = "\t     ";
 /** A number holds every integer with fewer digits. */
 const LONG_DIGITS = 16;
 const NUMBER = /-?\d[\d.eE+-]*/y;
@@ -101,16 +103,16 @@ function parsePart(json: string): unknown {
  * @throws TypeError for a type that this runtime lacks, or an integer that a number would round
  */
 export function checkReadable(text: string, takesPlaceholders = false): void {
-  let plain = text;
   if (hasNotes(text)) {
-    plain = text.slice(MARK.length).replace(NOTED, (_, spaces: string) => {
-      checkAvailable(KEPT_TYPES[spaces.length - 1], takesPlaceholders);
-      return "0";
-    });
+    if (text.includes(LATER_NOTE))
+      for (const [, spaces = ""] of text.matchAll(NOTED))
+        checkAvailable(KEPT_TYPES[spaces.length - 1], takesPlaceholders);
+    // A noted whole value is no number, even if it is written as one.
+    if (text.charCodeAt(MARK.length) === TAB) return;
   }
-  if (!mayRound(plain)) return;
+  if (!mayRound(text)) return;
   // The digits may lie within a string.
-  findNumbers(plain, (number) => {
+  findNumbers(text, (number) => {
     if (!isRoundedInteger(number)) return false;
     throw new TypeError(
       `a number would round the stored integer ${number.slice(0, 40)}; read the text through a view with values: "string"`,
@@ -134,6 +136,7 @@ function isRoundedInteger(number: string): boolean {
 function mayRound(text: string): boolean {
   for (let at = LONG_DIGITS - 1; at < text.length; at += LONG_DIGITS) {
     if (!isDigit(text, at)) continue;
+    if (!isDigit(text, at - LONG_DIGITS / 2) && !isDigit(text, at + LONG_DIGITS / 2)) continue;
     let start = at;
     while (start > 0 && isDigit(text, start - 1)) start -= 1;
     while (at < text.length && isDigit(text, at)) at += 1;
@@ -146,6 +149,6 @@ function mayRound(text: string): boolean {
 }
 
 function isDigit(text: string, at: number): boolean {
-  const code = text.charCodeAt(at);
+  const code = at < text.length ? text.charCodeAt(at) : 0;
   return code >= 0x30 && code <= 0x39;
 }
