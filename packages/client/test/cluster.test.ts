@@ -138,6 +138,7 @@ describe("status", () => {
 
 describe("admin commands", () => {
   test("are sent to the cluster", async () => {
+    node.cluster = ClusterStatus.create();
     expect(await client.admin.leave("n2")).toEqual({ replicas: 5 });
     await client.admin.stay("n2");
     await client.admin.pauseBalancer();
@@ -171,6 +172,15 @@ describe("admin commands", () => {
       expect(node.orders).toHaveLength(isSent ? 1 : 0);
     },
   );
+
+  test("leave is not sent unchecked if the answering node has yet to join", async () => {
+    await expect(client.admin.leave("n2")).rejects.toMatchObject({
+      code: "CLIENT_FAILED_PRECONDITION",
+      outcome: "not-applied",
+      message: expect.stringContaining("not in a cluster yet"),
+    });
+    expect(node.orders).toEqual([]);
+  });
 
   test("with wrong arguments are refused before anything is sent", async () => {
     await expect(client.admin.leave("")).rejects.toThrow(TypeError);

@@ -126,7 +126,13 @@ const LEAVE_OPTIONS = { ...CALL_OPTIONS, force: true, allowFewerReplicas: true }
  * may need its address.
  */
 function checkEnoughRemain({ cluster, endpoint }: NodeStatus, leaving: string): void {
-  if (cluster === undefined) return;
+  // The order itself would be retried until it reached a member.
+  if (cluster === undefined) {
+    const message =
+      `${endpoint} is not in a cluster yet, so it cannot tell how many nodes would remain: wait ` +
+      "until it has joined, connect to a member, or skip the check with allowFewerReplicas";
+    throw notApplied("CLIENT_FAILED_PRECONDITION", message, { reason: "CLUSTER_STATE", endpoint });
+  }
   const { nodes, replicationFactor } = cluster;
   const active = nodes.filter(({ state }) => state === "active");
   if (!active.some(({ nodeId, reachable }) => nodeId === leaving && reachable)) return;
