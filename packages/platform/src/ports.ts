@@ -158,6 +158,11 @@ export interface FileSystem extends BasicFileSystem {
   open(path: string, mode: OpenMode): Promise<FileHandle>;
   openSync(path: string, mode: OpenMode): FileHandle;
   stat(path: string): Promise<FileStat | undefined>;
+  /**
+   * Returns a value that changes when the file is replaced or written, or `undefined` if the file is
+   * missing or has changed since the wall clock showed `sinceMs`.
+   */
+  stampIfUnchanged?(path: string, sinceMs: number): bigint | undefined;
   /** The blocking form of `unlink`; safe in exit handlers. */
   unlinkSync(path: string): void;
   /** Removes an empty directory. */

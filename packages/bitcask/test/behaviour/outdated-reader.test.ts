@@ -1,6 +1,10 @@
 /** A store that is open with `readOnly: true` gives current data or fails. */
-import { describe, expect, test } from "vitest";
-import type { Bitcask } from "../../src/index.js";
+import { mkdtempDisposable } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, test, vi } from "vitest";
+import { Bitcask, NodeFileSystem } from "../../src/index.js";
+import { ManualClock } from "../../src/testing/index.js";
 import { StoreFixture } from "./store-fixture.js";
 
 const OUTDATED = { code: "BITCASK_OUTDATED", message: expect.stringContaining('"snapshot"') };
@@ -44,6 +48,27 @@ test("a write to a new file is noticed", async () => {
   const fixture = await withSession();
   await using reader = await fixture.open({ readOnly: true });
   await using writer = await fixture.open({ dataFileMaxBytes: 256 });
+  await writer.put("session", "x".repeat(300));
+  expect(writer.stats().files).toHaveLength(2);
+  await expect(reader.get("session")).rejects.toMatchObject(OUTDATED);
+});
+
+test.each([
+  { ageMs: 0, opens: 3 },
+  { ageMs: 60_000, opens: 0 },
+])("also by the timestamps of a manifest that is $ageMs ms old", async ({ ageMs, opens }) => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), "bitcask-outdated-"));
+  const clock = new ManualClock(Date.now());
+  await using writer = await Bitcask.open(directory.path, { dataFileMaxBytes: 256 });
+  await writer.put("session", "ada");
+  if (ageMs > 0) clock.jumpWall(Date.now() + ageMs - clock.wallMs());
+  const fileSystem = new NodeFileSystem();
+  const ports = { fileSystem, clock };
+  await using reader = await Bitcask.open(directory.path, { readOnly: true, ports });
+  expect(reader.has("session")).toBe(true);
+  const openSync = vi.spyOn(fileSystem, "openSync");
+  for (let read = 0; read < 3; read++) reader.has("session");
+  expect(openSync).toHaveBeenCalledTimes(opens);
   await writer.put("session", "x".repeat(300));
   expect(writer.stats().files).toHaveLength(2);
   await expect(reader.get("session")).rejects.toMatchObject(OUTDATED);

@@ -11,7 +11,7 @@ import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { posixCode } from "../any-realm.js";
 import { closeAfter } from "../close-after.js";
-import { refOnDisk, statusOf } from "../directory/directory-ref.js";
+import { refOnDisk, stampOf, statusOf } from "../directory/directory-ref.js";
 import type { DirectoryRef, FileHandle, FileStat, FileSystem, OpenMode } from "../ports.js";
 import { availableBytes, isHeldOpen, isUnableToSync } from "../system/disk-limits.js";
 import { pause } from "../system/timers.js";
@@ -105,6 +105,11 @@ export class NodeFileSystem implements FileSystem {
 
   holdDirectory(directory: string): DirectoryRef | undefined {
     return refOnDisk(directory);
+  }
+
+  stampIfUnchanged(path: string, sinceMs: number): bigint | undefined {
+    const found = statusOf(path);
+    return found !== undefined && found.ctimeMs < sinceMs ? stampOf(found) : undefined;
   }
 
   async open(path: string, mode: OpenMode): Promise<FileHandle> {

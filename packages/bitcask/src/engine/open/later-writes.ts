@@ -3,7 +3,7 @@
  * continues the active file, or goes to a new file, which the manifest lists first.
  */
 
-import { type FileHandle, type FileSystem, posixCode } from "@titan/platform";
+import { type Clock, type FileHandle, type FileSystem, posixCode } from "@titan/platform";
 import type { DataFile } from "../../files/data-file.js";
 import { decodeManifest, MANIFEST_NAME, type Manifest } from "../../files/format/manifest.js";
 import { BATCH_PART, RECORD_HEADER_BYTES } from "../../files/format/record-format.js";
@@ -14,6 +14,8 @@ import type { StoreParts } from "../store-parts.js";
 
 /** Covers the manifest's first line, which has the checksum of the rest. */
 const MANIFEST_START_BYTES = 32;
+/** Timestamps have steps of up to two seconds, so a younger manifest may share one with its successor. */
+const TRUSTED_AGE_MS = 2_100;
 const NO_RECORD = Buffer.alloc(RECORD_HEADER_BYTES);
 
 /** Bytes of the active file that the next write changes. */
@@ -25,6 +27,7 @@ interface Mark {
 
 export class LaterWrites {
   readonly #fileSystem: FileSystem;
+  readonly #clock: Clock;
   readonly #directory: string;
   readonly #manifestPath: string;
   readonly #opened: Manifest;
@@ -33,10 +36,13 @@ export class LaterWrites {
   readonly #scratch = Buffer.alloc(MANIFEST_START_BYTES);
   /** The start of the last manifest that was found to list no later write. */
   #manifestStart: Buffer | undefined;
+  /** The stamp of that manifest, which is cheaper to check than its start. */
+  #manifestStamp: bigint | undefined;
   #areFound = false;
 
   private constructor({ options, directory, manifest, log }: StoreParts) {
     this.#fileSystem = options.fileSystem;
+    this.#clock = options.clock;
     this.#directory = directory;
     this.#manifestPath = options.fileSystem.join(directory, MANIFEST_NAME);
     this.#opened = manifest.current;
@@ -97,8 +103,17 @@ export class LaterWrites {
     return bytes.compare(this.#scratch, 0, bytes.length) !== 0;
   };
 
-  /** Opening and closing replace the manifest too, so its contents decide. */
   #hasManifestMovedOn(): boolean {
+    const sinceMs = this.#clock.wallMs() - TRUSTED_AGE_MS;
+    const stamp = this.#fileSystem.stampIfUnchanged?.(this.#manifestPath, sinceMs);
+    if (stamp !== undefined && stamp === this.#manifestStamp) return false;
+    if (this.#listsLaterWrites()) return true;
+    this.#manifestStamp = stamp;
+    return false;
+  }
+
+  /** Opening and closing replace the manifest too, so its contents decide. */
+  #listsLaterWrites(): boolean {
     const handle = this.#fileSystem.openSync(this.#manifestPath, "read");
     try {
       handle.readSync(this.#scratch.fill(0), 0);
