@@ -367,7 +367,8 @@ export class Bitcask extends StoreApi<Uint8Array, Uint8Array, Uint8Array | strin
    * The live records as of the first `next()`, as a stream of bytes for {@link restore}: every
    * record is checked, and reads and writes continue. Chunks are of about 1 MiB and the caller may
    * keep them. End the loop, or call `return()`, to let merges remove the files again.
-   * @throws BitcaskError `BITCASK_CORRUPT` at the first damaged record and others
+   * @throws BitcaskError `BITCASK_CORRUPT` at the first damaged record, those of a {@link Snapshot},
+   *   and others
    */
   backup(options?: CallOptions): AsyncIterableIterator<Uint8Array> {
     checkCall(options, CALL_OPTIONS, "backup()");

@@ -44,7 +44,8 @@ type Writes = Pick<
 >;
 
 /**
- * Opens an existing collection without its schema and migrations. Opening writes nothing.
+ * Opens an existing collection without its schema and migrations. Opening writes nothing, except that
+ * it rebuilds the collection after a repair of its store has lost records.
  * @returns undefined if there is no such collection
  * @example
  * const users = await openStoredCollection(db, "users");
