@@ -28,7 +28,7 @@ const portOf = (address: string): number => Number(address.split(":")[1]);
 async function callerOf(call: () => Promise<unknown>): Promise<Caller | undefined> {
   using started = vi.spyOn(Calls.prototype, "start");
   await call();
-  return started.mock.calls.findLast(([method]) => method === "get")?.[1];
+  return started.mock.calls.findLast(([method]) => method === "get")?.[1].caller;
 }
 
 async function untilDirect(client: TitanClient): Promise<Caller> {

@@ -36,9 +36,7 @@ async function consume(client: Pick<TitanClient, "take" | "delete">, limit = 1) 
 function observe(): () => Way[] {
   const { mock } = vi.spyOn(Calls.prototype, "start");
   return () =>
-    mock.calls
-      .splice(0)
-      .flatMap(([method, , , , scope]) => (method === "take" ? wayOf(scope) : []));
+    mock.calls.splice(0).flatMap(([method, { given }]) => (method === "take" ? wayOf(given) : []));
 }
 
 /** Waits until the client sends takes in this way. */
@@ -77,8 +75,8 @@ test("a take fails with the advice to upgrade a node that does not know it", () 
     await client.putMany(JOBS);
     const arrived = await untilSent(client, "pipelined");
     vi.spyOn(Calls.prototype, "start").mockImplementation(function (this: Calls, ...call) {
-      if (call[0] !== "take" || wayOf(call[4]) === "unary") return start.apply(this, call);
-      call[5].fail(this.describe(invalidField("call", "must be set")));
+      if (call[0] !== "take" || wayOf(call[1].given) === "unary") return start.apply(this, call);
+      call[2].fail(this.describe(invalidField("call", "must be set")));
     });
     await expect(consume(client)).rejects.toMatchObject({
       code: "CLIENT_UNIMPLEMENTED",

@@ -18,6 +18,7 @@ import type { RecentCalls } from "./recent-calls.js";
 import { SMALL } from "./response-sizes.js";
 import { CallError, type FailureStatus, type RpcErrors } from "./rpc-error.js";
 import {
+  type Call,
   type CallListener,
   type CallStages,
   checkForm,
@@ -380,13 +381,10 @@ export class Calls {
   /** Starts one call, such as one of a pipeline. Its memory is for `listener` to release. */
   start<Request, Response, Given>(
     method: MethodName,
-    caller: Caller,
-    work: Work<Request, Response, Given>,
-    request: Request,
-    given: Given,
+    call: Call<Request, Response, Given>,
     listener: CallListener<Response>,
   ): void {
-    new RunningCall(this.#stages, caller, work, request, given, listener).start(method);
+    new RunningCall(this.#stages, call, listener).start(method);
   }
 
   /** As {@link Calls.start}, with a promise that never rejects. */
@@ -397,8 +395,9 @@ export class Calls {
     request: Request,
     given: Given,
   ): Promise<CallResult<Response>> {
+    const call = { caller, work, request, given };
     return new Promise((resolve) =>
-      this.start(method, caller, work, request, given, {
+      this.start(method, call, {
         answer: (answer) => resolve({ type: "answer", answer }),
         fail: (failure) => resolve({ type: "failure", failure }),
       }),

@@ -36,6 +36,13 @@ export interface Work<Request, Response, Given>
   serve(request: Request, given: Given): Response | Promise<Response>;
 }
 
+export interface Call<Request, Response, Given> {
+  readonly caller: Caller;
+  readonly work: Work<Request, Response, Given>;
+  readonly request: Request;
+  readonly given: Given;
+}
+
 /** Learns how a call ended. One method is called once, perhaps as the call starts. It must not throw. */
 export interface CallListener<Response> {
   answer(response: Response): void;
@@ -66,10 +73,7 @@ export class RunningCall<Request, Response, Given> {
 
   constructor(
     stages: CallStages,
-    caller: Caller,
-    work: Work<Request, Response, Given>,
-    request: Request,
-    given: Given,
+    { caller, work, request, given }: Call<Request, Response, Given>,
     listener: CallListener<Response>,
   ) {
     this.#stages = stages;

@@ -233,7 +233,8 @@ export class Pipeline {
       caller,
       largestReadBytes: call.pacing === "scan" ? Infinity : mostBytes,
     };
-    calls.start(asked.$case, caller, call, asked.value, scope, {
+    const begun = { caller, work: call, request: asked.value, given: scope };
+    calls.start(asked.$case, begun, {
       answer: (answer) => {
         const bytes = answer === TOO_LARGE ? Infinity : (size.inPipeline ?? size.of)(answer);
         if (bytes > mostBytes) this.#finish({ id, answer: { $case: "tooLarge", value: true } });
