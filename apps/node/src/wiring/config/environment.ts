@@ -44,7 +44,9 @@ export function checkVariableNames(environment: Environment): void {
     )
     .filter(([name, value]) => !SERVICE_LINK.test(`${name}=${value}`))
     .flatMap(([name]) => {
-      const advice = didYouMean(name, known);
+      // The last of three or more words may be another, as in TITAN_TLS_CERT_PATH.
+      const stem = name.replace(/^(\s*TITAN_[^_]+_.+)_[^_]+$/i, "$1");
+      const advice = didYouMean(name, known) || didYouMean(stem, known);
       if (advice === "") return [];
       return `environment variable ${name} is not a setting: correct or unset it${advice}`;
     });

@@ -99,6 +99,8 @@ test.each<[string, Input]>([
   ['did you mean "TITAN_ZONE"', { env: { "\uFEFFTITAN_ZONE": "x" } }],
   ["titan_zone is not a setting", { env: { titan_zone: "x" } }],
   ['did you mean "TITAN_TLS_CERT_FILE"', { env: { TITAN_TLS_CERT: "c" } }],
+  ['did you mean "TITAN_TLS_CERT_FILE"', { env: { TITAN_TLS_CERT_PATH: "c" } }],
+  ['did you mean "TITAN_ROOT_TOKEN_FILE"', { env: { TITAN_ROOT_TOKEN_SECRET: "c" } }],
   ["nested too deeply", { file: `{"peers":${"[".repeat(100_000)}${"]".repeat(100_000)}}` }],
   ["too many entries", { file: `{"join":[${"1,".repeat(2_000)}]}` }],
   ["line 2 is not valid UTF-8", { file: Buffer.from('{\n"dataDir":"/é"}', "latin1") }],
