@@ -149,6 +149,21 @@ test.each([digits, big])(
   },
 );
 
+test.each([1, 60])("%i missing amounts do not hide the order of text", async (missing) => {
+  const a = z.union([z.literal("n/a"), digits]).optional();
+  const indexes = { a: { fields: ["a"], includeMissing: true } };
+  const { things } = await open(z.object({ id: z.number(), a }), { indexes });
+  const amounts = [...Array.from({ length: missing }), "9", "100", "25", "n/a"];
+  await things.putMany(amounts.map((text, id) => ({ id, ...(text ? { a: text } : {}) })));
+  for (const query of [
+    () => things.by.a.list(),
+    () => Array.fromAsync(things.by.a.iterate()),
+    () => things.by.a.deleteMany({ filter: () => true, limit: amounts.length }),
+  ])
+    await expect(query()).rejects.toThrow("may sort in another order");
+  expect(await things.count()).toBe(amounts.length);
+});
+
 test.each([iso, millis, day])("an index lists dates in order under a codec: %#", async (a) => {
   const { things } = await open(z.object({ id: z.number(), a }), {
     indexes: { a: { fields: ["a"] } },

@@ -104,11 +104,10 @@ export function pageReader(
       if (outdated.length === 0 || attempt === SETTLE_ATTEMPTS) break;
       if (await storeRows(querying, plan, outdated)) break;
     }
-    if (wanted.kind !== "unique" && wanted.after === plan.after) {
-      const ends = [found.rows[0]?.position, found.rows.at(-1)?.position];
-      if (isOrdered) checkOrdered(querying, plan, ends);
-      await checkBounds(querying, plan, ends);
-    }
+    if (wanted.kind === "unique") return found;
+    if (isOrdered) checkOrdered(querying, plan, found.rows, (row) => row.position);
+    if (wanted.after === plan.after)
+      await checkBounds(querying, plan, [found.rows[0]?.position, found.rows.at(-1)?.position]);
     return found;
   };
 }

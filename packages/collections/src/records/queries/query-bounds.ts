@@ -89,21 +89,22 @@ export async function checkBounds(
 }
 
 /**
- * Throws if the matches at `positions` are ordered by a field whose codec does not keep the order.
+ * Throws if any of the matches is ordered by a field whose codec does not keep the order.
  * Records can always be listed by ascending primary key, since that is the only way to list them all.
  * @throws CollectionError `COLLECTION_NOT_INDEXABLE`
  */
-export function checkOrdered(
+export function checkOrdered<Match>(
   querying: Querying,
   { values, reverse }: QueryPlan,
-  positions: readonly (string | undefined)[],
+  matches: readonly Match[],
+  positionOf: (match: Match) => string,
 ): void {
   const { context, target } = querying;
   if (target.toStored === undefined || (target.index === undefined && !reverse)) return;
   for (const [at, path] of pathsOf(querying).entries()) {
     const codecs = at < values.length ? [] : codecsAt(context.codec.schema, stepsOf(path));
-    for (const position of codecs.length > 0 ? positions : [])
-      if (position) checkOrder(codecs, path, decodeParts(position)[at]);
+    for (const match of codecs.length > 0 ? matches : [])
+      checkOrder(codecs, path, decodeParts(positionOf(match))[at]);
   }
 }
 
