@@ -336,12 +336,19 @@ describe.each([
     const numbered = [1, 2].map((id) => ({ ...tea, id, wrapped: id }));
     for (const stored of [[tea, tea], [tea, tea, tea], numbered])
       expect(await changed(lines, stored, send)).toEqual(send(stored));
-    const sendFirst: Change = ([a, b]) => [{ ...a, sent: true }, b];
-    expect(await changed(lines, [tea, tea], sendFirst)).toEqual(sendFirst([tea, tea]));
     for (const stored of [[tea], [tea, { ...tea, sku: "cake" }], [tea, { ...tea, wrapped: false }]])
       await expect(changed(lines, stored, send)).rejects.toThrow("made in place");
     const replace: Change = () => ["a", "b"].map((sku) => ({ sku, sent: false }));
     await expect(changed(lines, [tea, tea], replace)).rejects.toThrow("made in place");
+  });
+
+  test("gives no unknown field to a new item that takes the place of a twin", async () => {
+    const lines = z.array(z.object({ product: z.number(), currency: z.string() }));
+    const line = (product: number) => ({ product, currency: "EUR" });
+    const twin = { ...line(1), discount: 50 };
+    const changes: Change[] = [([first]) => [first, line(2)], () => [line(2), line(3)]];
+    for (const change of changes)
+      await expect(changed(lines, [twin, twin], change)).rejects.toThrow("made in place");
   });
 
   test("refuses to drop an unknown field that the new value would reject or show", async () => {

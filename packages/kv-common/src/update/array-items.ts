@@ -3,7 +3,7 @@
  * to the function's result. `json-merge.ts` needs this to restore each item's *hidden fields*, the
  * stored fields that the schema strips.
  */
-import { contentOf, hasFields, hasParts } from "../values/value-parts.js";
+import { contentOf, hasFields, hasParts, isSameJson } from "../values/value-parts.js";
 
 const ID_FIELDS = ["id", "_id", "uuid"];
 
@@ -46,9 +46,9 @@ export function matchItems(
 }
 
 /**
- * Whether `added` has one changed copy for each of the `lost` items, and those are identical in the
- * store. It then makes no difference which copy comes from which. An item that has none of their
- * strings is no copy.
+ * Whether the `lost` items are all the items of one stored form, and `added` has the same changed
+ * copy for each. It then makes no difference which copy comes from which. An item that has none of
+ * their strings is no copy.
  */
 function areCopiesOfTwins(
   before: readonly unknown[],
@@ -58,14 +58,15 @@ function areCopiesOfTwins(
 ): boolean {
   const [first = -1] = lost;
   const original = before[first];
-  if (lost.length !== added.length || !hasFields(original)) return false;
+  if (lost.length < 2 || lost.length !== added.length || !hasFields(original)) return false;
   const stored = before.map((_, index) => contentOf(storedAt(index)));
   const isTwin = (index: number): boolean => stored[index] === stored[first];
-  if (!lost.every(isTwin) || [...before.keys()].filter(isTwin).length < 2) return false;
+  if (!lost.every(isTwin) || [...before.keys()].filter(isTwin).length > lost.length) return false;
   const texts = Object.keys(original).filter((name) => typeof original[name] === "string");
   return added.every(
     (item) =>
       hasFields(item) &&
+      isSameJson(item, added[0]) &&
       idOf(item) === idOf(original) &&
       (texts.length === 0 || texts.some((name) => item[name] === original[name])),
   );
