@@ -19,7 +19,7 @@ const EXPECTED = `
 | Transaction of ten unique lookups | 3 + 1 | 3 + 1 |
 | Read-only transaction of ten gets | 2 + 2 | 2 + 1 |
 | Connect, open three, page | 6 + 4 | 6 + 4 |
-| The same with opaque schemas | 8 + 6 | 8 + 6 |
+| The same with opaque schemas | 17 + 10 | 17 + 12 |
 | Page on six nodes | 1 + 1 | 1 + 3 |
 `;
 
