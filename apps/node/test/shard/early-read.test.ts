@@ -76,6 +76,25 @@ test("a follower that lags does not answer with what it has read early", async (
   expect(await world.settled(get(follower))).toBe("new");
 });
 
+test("a follower that loses its state as it catches up does not answer with what it has read early", async () => {
+  const world = newWorld({ shard: { flushBytes: 1 } });
+  await world.found(3);
+  await world.put("counter", "123456789");
+  await world.put("k", "old");
+  await world.run(500);
+  const follower = others(world, await world.leader())[0]!;
+  const { id, fileSystem } = world.node(nodeOf(world, follower));
+  const path = fileSystem.paths().find((one) => one.endsWith(".data"))!;
+  fileSystem.flipBit(path, Buffer.from(fileSystem.contents(path)).indexOf("123456789"), 0);
+  world.isolate(id);
+  const key = Buffer.from("counter");
+  await world.run1({ type: "increment", keyspace: 1, key, delta: 1, ttlMs: 0 });
+  await world.put("k", "new");
+  world.heal();
+  const answer = await world.settled(get(follower).catch((error: unknown) => error));
+  expect(answer).toMatchObject({ code: "CORRUPT", outcome: "not-applied" });
+});
+
 test("a lone get waits for the lock on its key", async () => {
   const { world, leader } = await open();
   const vote = await world.run1(prepare([put("k", "new")]));
