@@ -1,9 +1,11 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import {
   type DeepPartial,
   PipelineAnswer,
   type PipelineRequest,
   type PipelineResponse,
 } from "@titan/proto";
+import { ServerError, Status } from "nice-grpc";
 import { describe, expect, test, vi } from "vitest";
 import { TitanClient } from "../src/index.js";
 import { RpcFailure, systemClock } from "../src/model/ports.js";
@@ -303,6 +305,24 @@ describe("a client", () => {
     await client.put("a", "a");
     node.answersTooLarge = true;
     expect(await client.get("a")).toBe("a");
+  });
+
+  test("renews a refused token in the async context of the call that needs it", async () => {
+    const context = new AsyncLocalStorage<string>();
+    afterTest(() => context.disable());
+    const node = await startNode();
+    const callers: (string | undefined)[] = [];
+    const token = () => `token-${callers.push(context.getStore())}`;
+    const client = clientOf([node.endpoint], { token });
+    await context.run("ada", () => client.get("k"));
+    const before = callers.length;
+    node.misbehave = () => {
+      node.misbehave = () => {};
+      throw new ServerError(Status.UNAUTHENTICATED, "the token has expired");
+    };
+    await context.run("grace", () => client.get("k"));
+    // A new connection of the test's direct transport asks for a token too.
+    expect(new Set(callers.slice(before))).toEqual(new Set(["grace"]));
   });
 
   test("switches from a stopping server to another, and no write has an unknown outcome", async () => {
