@@ -124,6 +124,57 @@ test("a string stays one where the schema takes both", async () => {
   expect((await events.get(1)).at).toStrictEqual([sent, sent.toJSON()]);
 });
 
+test.each<[string, StandardSchema, unknown]>([
+  ["zod's enum", z.object({ id: z.number(), at: z.union([z.bigint(), z.enum({ A: 1 })]) }), 1],
+  ["a picklist", v.object({ id: v.number(), at: v.union([v.bigint(), v.picklist([1])]) }), 1],
+  ["an enum", v.object({ id: v.number(), at: v.union([v.bigint(), v.enum({ A: 1 })]) }), 1],
+  ["a literal bigint", type({ id: "number", at: "1n | 'none'" }), 1n],
+  ["a last item", type({ id: "number", at: ["...", "bigint[]", "string"] }), ["6"]],
+  ["an optional item", type({ id: "number", at: ["string?", "...", "bigint[]"] }), ["5", 2n]],
+  ["a pattern", type({ id: "number", at: { "[/^n/]": "bigint" } }), { n: 1n, s: "5" }],
+  [
+    "a loose record",
+    z.object({ id: z.number(), at: z.looseRecord(z.string().regex(/^n/), z.bigint()) }),
+    { n: 1n, s: "5" },
+  ],
+])("a part keeps its type beside a declared bigint: %s", async (_, schema, at) => {
+  const events = await open((await openStore()).db, { schema });
+  await events.put({ id: 1, at });
+  expect(await events.get(1)).toStrictEqual({ id: 1, at });
+});
+
+test("a write is refused if a read would give a part the type of another branch", async () => {
+  const { db } = await openStore();
+  const schema = type({ id: "number", at: "Date" }).or({ id: "string" });
+  const record = { id: "a", at: sent.toJSON() };
+  const events = await open(db, { schema });
+  await expect(events.put(record)).rejects.toThrow("declare the field in each branch");
+  await expect(db.view({ values: schema }).put("k", record)).rejects.toThrow("in each branch");
+  expect([await events.count(), await db.get("k")]).toEqual([0, undefined]);
+});
+
+test("only the exact JSON of a Buffer is read as one", async () => {
+  const { db } = await openStore();
+  await (await open(db)).put({ id: 1, at: { type: "Buffer", data: [300, 1.5] } });
+  const schema = z.object({ id: z.number(), at: z.instanceof(Uint8Array) });
+  const files = await open(db, { schema });
+  await expect(files.get(1)).rejects.toMatchObject({ code: "COLLECTION_DECODE_FAILED" });
+});
+
+test.each<StandardSchema>([
+  z.object({ id: z.number(), cents: z.string().transform((text) => BigInt(text)) }),
+  v.object({ id: v.number(), cents: v.pipe(v.string(), v.toBigint()) }),
+  type({ id: "number", cents: type("string").pipe((text) => BigInt(text)) }),
+])("a bigint that a transform has given can be written back: %#", async (schema) => {
+  const { db } = await openStore();
+  const invoices = await open(db, { schema });
+  await invoices.put(await invoices.put({ id: 1, cents: "5" }));
+  await invoices.update(1, (old: { cents: bigint }) => ({ ...old, cents: old.cents + 1n }));
+  expect(await invoices.get(1)).toStrictEqual({ id: 1, cents: 6n });
+  await db.view({ values: schema }).put("k", await invoices.get(1));
+  expect(await db.view({ values: "json" }).get("k")).toStrictEqual({ id: 1, cents: "6" });
+});
+
 test("a date does not fit a field for strings", async () => {
   const schema = z.object({ id: z.number(), at: z.string() });
   const events = await open((await openStore()).db, { schema });

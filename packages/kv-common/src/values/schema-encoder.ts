@@ -148,9 +148,12 @@ export class SchemaEncoder {
       json,
       output: this.#readBack(json, whole, given, toStored),
     });
-    if (whole.isPlain) return check(whole);
-    const asPlain = (): Encoded => check(toJson(stored, "plain"));
-    if (!notesTypes) return asPlain();
+    const asPlain = (): Encoded => {
+      const encoded = check(whole.isPlain ? whole : toJson(stored, "plain"));
+      if (declaresKeptTypes(this.#schema)) this.#checkAsDeclared(encoded);
+      return encoded;
+    };
+    if (whole.isPlain || !notesTypes) return asPlain();
     const plain = declaresKeptTypes(this.#schema) ? undefined : attempt(asPlain);
     if (plain !== undefined) return plain;
     return check({ ...toJson(asDeclared(this.#schema, toJsonData(whole.data))), isPlain: false });
@@ -164,6 +167,16 @@ export class SchemaEncoder {
     const encoded = isKnown ? undefined : attempt(() => this.encodeRead(output));
     const data = encoded?.json.data ?? toJsonData(output, "converted");
     return isDeclared ? asDeclared(this.#schema, data) : data;
+  }
+
+  /** Refuses plain JSON that a read would take for a declared type, as it takes "5" for a bigint. */
+  #checkAsDeclared({ json, output }: Encoded): void {
+    const data = asDeclared(this.#schema, toJsonData(json.data));
+    if (isSameJson(data, json.data)) return;
+    if (attempt(() => contentOf(conform(this.#schema, data)) === contentOf(output))) return;
+    throw new TypeError(
+      `${this.#noun} would not read back: a field has the JSON of a date, bigint, bytes or Temporal value, which another branch of its schema declares; declare the field in each branch`,
+    );
   }
 
   /** Returns the output for `json`, which must be stored again as `expected`. */

@@ -6,7 +6,7 @@ import { toJsonData } from "./json-data.js";
 import { keptTypeNamed, keptTypeOf, toKeptType, untyped } from "./kept-types.js";
 import { InputTypes } from "./libraries/input-types.js";
 import { conform, type StandardSchema } from "./standard-schema.js";
-import { attempt, hasParts, mapParts } from "./value-parts.js";
+import { attempt, hasParts, isSameJson, mapParts } from "./value-parts.js";
 
 /** Whether the schema takes a kept type anywhere, as `z.date()` does. */
 export function declaresKeptTypes(schema: StandardSchema): boolean {
@@ -95,6 +95,7 @@ function fromJson(name: string, json: unknown): unknown {
   const type = keptTypeNamed(name);
   if (type === undefined || (name === "Buffer") === (typeof json === "string")) return undefined;
   const value = toKeptType(type, json);
-  if (value === undefined || typeof json !== "string") return value;
-  return untyped(value) === json || Object(value).toJSON?.() === json ? value : undefined;
+  if (value === undefined) return undefined;
+  const isExact = isSameJson(type.write(value as never), json) || Object(value).toJSON?.() === json;
+  return isExact ? value : undefined;
 }

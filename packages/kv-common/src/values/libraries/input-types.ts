@@ -18,6 +18,7 @@ interface Input {
 
 interface Details extends Definition {
   readonly coerce?: boolean;
+  readonly mode?: string;
   readonly values?: readonly unknown[];
   readonly literal?: unknown;
   readonly class?: { readonly name: string };
@@ -26,7 +27,8 @@ interface Details extends Definition {
 /** The most parts that are searched, since a recursive schema may create them without end. */
 const MAX_PARTS = 2000;
 const UNKNOWN: Input = { type: "unknown" };
-const STRINGS = ["string", "enum", "picklist", "template_literal"];
+const STRINGS = ["string", "template_literal"];
+const ENUMS = ["enum", "nativeenum", "picklist"];
 const OTHERS = ["boolean", "null", "undefined", "never"];
 const known = new WeakMap<Schema, InputTypes>();
 
@@ -93,6 +95,10 @@ function inDefinition(schema: Schema): Input[] {
   const branches = def.left ? [def.left, def.right] : def.options?.filter(isStandardSchema);
   if (branches?.length) return branches.flatMap(inputsOf);
   if (STRINGS.includes(type)) return [{ type: "string" }];
+  if (ENUMS.includes(type))
+    return Object.values(def.options ?? def.values ?? def.entries ?? {}).map(ofLiteral);
+  // Such a record checks only the fields whose names fit its keys.
+  if (type === "record" && def.mode === "loose") return [UNKNOWN];
   if (type === "literal") return (def.values ?? [def.literal ?? def.value]).map(ofLiteral);
   if (type === "number") return [{ type }];
   if (type === "date" || type === "bigint") return [{ type: type === "date" ? "Date" : type }];
@@ -118,15 +124,23 @@ function inArkType(node: unknown): Input[] {
   const def: ArkNode & { in?: unknown; proto?: string } =
     typeof node === "string" ? { domain: node } : Object(node);
   if (def.morphs !== undefined) return inArkType(def.in ?? Object(def.morphs)[0]);
-  if ("unit" in def) return [ofLiteral(def.unit)];
+  // A bigint is described as "1n", and the string of that text has a second pair of quotes.
+  if ("unit" in def) return [ofLiteral(/^-?\d+n$/.test(String(def.unit)) ? 0n : def.unit)];
   if (def.sequence !== undefined) {
-    const { prefix, variadic = prefix ? undefined : def.sequence } = Object(def.sequence);
-    return [{ type: "other", fields: prefix, rest: variadic === undefined ? [] : [variadic] }];
+    const sequence = Object(def.sequence);
+    const { prefix = [], defaultables = [], optionals = [], postfix = [], variadic } = sequence;
+    const fields = [...prefix, ...defaultables.map(([item]: unknown[]) => item), ...optionals];
+    // A plain array is described by its item alone.
+    const repeated = variadic ?? (fields.length === 0 ? def.sequence : undefined);
+    const rest = repeated === undefined ? postfix : [repeated, ...postfix];
+    return [{ type: "other", fields: fields as never, rest }];
   }
   const declared = [...(def.required ?? []), ...(def.optional ?? [])];
   if (declared.length > 0 || def.index !== undefined) {
     const fields = Object.fromEntries(declared.map(({ key, value }) => [key, value]));
-    return [{ type: "other", fields, rest: def.index?.map(({ value }) => value) ?? [] }];
+    // A signature with a pattern leaves the other fields unchecked.
+    const rest = def.index?.map((one) => (Object(one).signature === "string" ? one.value : {}));
+    return [{ type: "other", fields, rest: rest ?? [] }];
   }
   // A class that ArkType does not know is named as in its registry, such as "$ark.PlainDate".
   const name = String(def.proto ?? def.domain).replace(/^\$ark\./, "");
