@@ -175,6 +175,16 @@ test.each<StandardSchema>([
   expect(await db.view({ values: "json" }).get("k")).toStrictEqual({ id: 1, cents: "6" });
 });
 
+test("the digits of a bigint that a codec refuses are not tried as its input", async () => {
+  const cents = z.codec(z.string(), z.bigint().min(100n), {
+    decode: (euros) => BigInt(euros) * 100n,
+    encode: (amount) => `${amount / 100n}`,
+  });
+  const schema = z.object({ id: z.number(), cents });
+  const invoices = await open((await openStore()).db, { schema });
+  await expect(invoices.put({ id: 1, cents: 5n })).rejects.toThrow("cents");
+});
+
 test("a date does not fit a field for strings", async () => {
   const schema = z.object({ id: z.number(), at: z.string() });
   const events = await open((await openStore()).db, { schema });

@@ -7,6 +7,7 @@
 import { toJsonData } from "./json-data.js";
 import { featuresOf, reverse, unwrapped } from "./libraries/structure.js";
 import { mapFields, outputOf } from "./schema-fields.js";
+import { withoutTypes } from "./schema-types.js";
 import { conform, type StandardSchema } from "./standard-schema.js";
 import { attempt, findChangedType, hasParts, isPlainData, mapParts } from "./value-parts.js";
 import { isSame } from "./zod-codecs.js";
@@ -75,7 +76,8 @@ export class SchemaInputs {
 
   /** The input from which the field builds `part`, if that is one of its outputs. */
   #inputOf(field: StandardSchema, part: unknown): unknown {
-    const json = this.#toData(part);
+    // Bigints and bytes have no `toJSON`.
+    const json = this.#toData(attempt(() => withoutTypes(part)) ?? part);
     const read = outputOf(field, json);
     if (isPlainData(part) ? read !== undefined : !isPlainData(read) && isSame(read, part))
       return json;

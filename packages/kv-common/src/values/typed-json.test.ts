@@ -120,3 +120,7 @@ test("bigints sort among the numbers by their exact values", () => {
   }
   expect(encodeBigint(10n ** 999n)).toBeUndefined();
 });
+
+test("the white space before a field's name is no note", () => {
+  expect(readJson(`\t \t \t{\n\t  "5": 1,\n\t${" ".repeat(14)}"a" : 2}`)).toEqual({ 5: 1, a: 2 });
+});

@@ -16,8 +16,11 @@ import { isUnavailable, KEPT_TYPES, type KeptType, keptTypeOf, toKeptType } from
 
 const MARK = "\t \t \t";
 const TAB = 9;
-/** A note and its part, which is a string, the JSON of a `Buffer`, or a whole value's integer. */
-const NOTED = /\t( +)("[^"\\\t]*"|\{"type":"Buffer","data":\[[\d,]*\]\}|-?\d+$)/g;
+/**
+ * A note and its part, which is a string, the JSON of a `Buffer`, or a whole value's integer. The
+ * white space before a field's name is no note.
+ */
+const NOTED = /\t( +)("[^"\\\t]*"(?!\s*:)|\{"type":"Buffer","data":\[[\d,]*\]\}|-?\d+$)/g;
 /** The start of the notes after those of the types that every runtime has. */
 const LATER_NOTE = "\t     ";
 /** A number holds every integer with fewer digits. */
