@@ -93,6 +93,19 @@ test.each([
   expect(await isDirect(connection)).toBe(false);
 });
 
+test("a goodbye counts although writes fail before it is read", async () => {
+  const { port, connection } = await rig();
+  await until(() => isDirect(connection));
+  for (const socket of port.sockets) {
+    socket.write(encodeFrame(FRAME.goodbye));
+    socket.destroy();
+  }
+  // These need two frames. The first provokes a reset, so the second cannot be written.
+  const puts = Array.from({ length: 1_025 }, () => connection.call("put", PUT, signal, 60_000));
+  for (const result of await Promise.allSettled(puts))
+    expect(result).toMatchObject({ reason: { status: 14, neverSent: true } });
+});
+
 test("a retired connection answers its calls, while new ones use gRPC", async () => {
   const { node, port, connection } = await rig();
   await until(() => isDirect(connection));

@@ -6,7 +6,7 @@
 import { Buffer } from "node:buffer";
 import { connect, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "node:tls";
-import { reasonOf, schedule } from "@titan/platform";
+import { posixCode, reasonOf, schedule } from "@titan/platform";
 import { DIRECT_PROTOCOL, encodeFrame, FRAME, FrameReader } from "@titan/platform/direct-frames";
 import { Keepalive } from "@titan/platform/direct-keepalive";
 import { PipelineRequest, PipelineResponse } from "@titan/proto";
@@ -42,6 +42,7 @@ const LIFETIME_MS = 20 * 60_000;
 /** A connection that has only abandoned calls for this long is closed, which cancels them. */
 const ABANDONED_MS = 100;
 const READ_BYTES = 64 * 1024;
+const RESETS: ReadonlySet<unknown> = new Set(["EPIPE", "ECONNRESET"]);
 
 /** As the timers of gRPC's keepalive, these follow real time and let the process exit. */
 const IDLE_CLOCK = {
@@ -50,6 +51,22 @@ const IDLE_CLOCK = {
 
 /** All sockets read into this buffer, and each chunk is copied out of it at once. */
 let readBuffer: Buffer | undefined;
+
+type OnWritten = (error?: Error | null) => void;
+
+/**
+ * Keeps a write that meets a reset from destroying the socket. Answers and a goodbye may still be unread,
+ * as when the node has stopped while this process was busy. Reading them then finds the end.
+ */
+function readDespiteReset(socket: Socket): void {
+  const unlessReset = (onWritten: OnWritten): OnWritten => {
+    return (error) => onWritten(error && RESETS.has(posixCode(error)) ? null : error);
+  };
+  const write = socket._write?.bind(socket);
+  const writev = socket._writev?.bind(socket);
+  if (write) socket._write = (chunk, encoding, done) => write(chunk, encoding, unlessReset(done));
+  if (writev) socket._writev = (chunks, done) => writev(chunks, unlessReset(done));
+}
 
 export class DirectPipeline extends Pipeline {
   readonly authorization: string | undefined;
@@ -71,6 +88,7 @@ export class DirectPipeline extends Pipeline {
     this.#options = options;
     this.authorization = options.authorization;
     this.#socket = this.#connect();
+    readDespiteReset(this.#socket);
     this.#socket.setNoDelay(true).unref();
     // Runtimes without `onread` emit the data.
     this.#socket.on("data", this.#onData);
