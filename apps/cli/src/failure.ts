@@ -26,6 +26,7 @@ type CliErrorCode =
   | "LOCK_NOT_FREE"
   /** The lock was lost while the command was running. */
   | "LOCK_LOST"
+  /** Children of the command were still running after `--wait-children`, and were terminated. */
   | "LOCK_CHILDREN_OVERDUE"
   /** The command passed to `titan lock` could not be started. */
   | "NOT_STARTED";

@@ -124,16 +124,19 @@ test("a condition with a revision and a value compares the value for every type,
   }
 });
 
-test("a condition with a rounded number does not match, but the entry that was read does", async () => {
+test("a condition with a rounded number does not match, and no read rounds it", async () => {
   const { client } = start();
   for (const values of ["json", coerced] as const) {
     const db = client.view({ values }) as TitanClient<unknown>;
     await client.put(key, "1790000000000000001");
-    const entry = (await db.getEntry(key))!;
-    const { value } = entry;
-    expect((await db.cas(key, { expected: { value }, value: 1 })).applied).toBe(false);
+    const value = Number("1790000000000000001");
+    await expect(db.getEntry(key)).rejects.toThrow("a number would round");
+    await expect(db.cas(key, { expected: { value }, value: 1 })).rejects.toMatchObject({
+      outcome: "not-applied",
+    });
+    expect(await client.get(key)).toBe("1790000000000000001");
+    expect((await db.txn({ if: [{ key, value }] })).succeeded).toBe(false);
     expect((await db.txn({ if: [{ key, is: "greater", value }] })).succeeded).toBe(true);
-    expect((await db.cas(key, { expected: entry, value: 1 })).applied).toBe(true);
   }
 });
 

@@ -122,7 +122,7 @@ export const KEPT_TYPES: readonly KeptType[] = [
   { name: "Date", write: (date: Date) => date.toJSON(), read: toDate },
   { name: "bigint", write: (value: bigint) => `${value}`, read: toBigint },
   { name: "Uint8Array", write: toBase64, read: fromBase64 },
-  // This is the JSON of `Buffer.prototype.toJSON`, which the programs of earlier releases expect.
+  // This is the JSON of a `Buffer`, which the programs of earlier releases expect.
   {
     name: "Buffer",
     write: (bytes: Uint8Array) => ({ type: "Buffer", data: Array.from(bytes) }),
