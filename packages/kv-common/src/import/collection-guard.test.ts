@@ -109,6 +109,12 @@ test("with the bypass, the keys are stored, and the collection is marked for a r
   expect(stored["users#unverified"]).toBe("");
 });
 
+test("the bypass keeps the mark of a repair, which makes the next opening rebuild", async () => {
+  const stored: Entries = { ...USERS, "users#unverified": "repaired" };
+  expect(await load(stored, RECORD, { bypassCollections: true })).toHaveLength(1);
+  expect(stored["users#unverified"]).toBe("repaired");
+});
+
 test("a user who may not read needs the bypass, but only for collections and queues", async () => {
   const entries = failing("PERMISSION_DENIED");
   for (const input of [RECORD, FORMAT]) {

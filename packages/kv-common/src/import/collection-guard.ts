@@ -56,6 +56,8 @@ interface Found {
   reason?: Reason | undefined;
   /** The indexes of an empty collection, as JSON. */
   readonly indexes?: string | undefined;
+  /** Whether a repair has marked the collection. Another mark would cancel its automatic rebuild. */
+  readonly isRepaired?: boolean;
 }
 
 export class CollectionGuard {
@@ -63,7 +65,7 @@ export class CollectionGuard {
   readonly #isBypassed: boolean;
   /** The latest roots. One that is forgotten is looked up again, which can only refuse more. */
   readonly #found = new Map<string, Found>();
-  readonly #obstacles = new Map<string, Part & { readonly reason: Reason }>();
+  readonly #obstacles = new Map<string, Part & Found & { readonly reason: Reason }>();
   #hasMoreObstacles = false;
 
   /** @param isBypassed whether the user has allowed the writes */
@@ -91,8 +93,9 @@ export class CollectionGuard {
     if (reason === undefined || this.#obstacles.has(part.root)) return;
     if (reason === "indexes" && part.role !== "data") return;
     if (this.#obstacles.size < MAX_NAMES) {
-      this.#obstacles.set(part.root, { ...part, reason });
-      return markOf(part);
+      const obstacle = { ...part, ...found, reason };
+      this.#obstacles.set(part.root, obstacle);
+      return markOf(obstacle);
     }
     this.#hasMoreObstacles = true;
     return undefined;
@@ -173,7 +176,10 @@ export class CollectionGuard {
     const [record, entry, definition] = await Promise.all(
       ["#r#", "#i#", DEFINITION].map((section) => this.#first(root, section)),
     );
-    if (record ?? entry) return { reason: "collection" };
+    if (record ?? entry) {
+      const mark = this.#isBypassed ? await this.#first(root, UNVERIFIED) : undefined;
+      return { reason: "collection", isRepaired: mark !== undefined && mark.value.length > 0 };
+    }
     const indexes = definition && indexesOf(definition.value);
     return indexes === undefined ? {} : { reason: "indexes", indexes };
   }
@@ -208,8 +214,8 @@ export function partOf(key: Uint8Array, value: Uint8Array | undefined): Part | u
   return { root: name, name, role: common === "definition" ? "definition" : "bookkeeping" };
 }
 
-function markOf({ root, role }: Part): Buffer | undefined {
-  return role === "queue" ? undefined : keyOf(root, UNVERIFIED);
+function markOf({ root, role, isRepaired }: Part & Found): Buffer | undefined {
+  return role === "queue" || isRepaired ? undefined : keyOf(root, UNVERIFIED);
 }
 
 /** The indexes of a definition as JSON, or `undefined` if it has none. */
