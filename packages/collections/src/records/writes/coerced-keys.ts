@@ -30,11 +30,10 @@ export function coercedKeys(
     const output = fieldOutput(context, layout.keyPath, key);
     if (output === undefined) return undefined;
     // A record from before the schema may be stored under a key of the other type.
-    const older = typeof output === "number" ? String(output) : Number(output);
+    const older = isNumeric(output) ? String(output) : Number(output);
     const isRead = !Number.isNaN(older) && fieldOutput(context, layout.keyPath, older) === output;
     for (const other of isRead ? [output, older] : [output]) {
-      if (isSameJson(other, key) || (typeof other !== "string" && !Number.isFinite(other)))
-        continue;
+      if (isSameJson(other, key) || (typeof other !== "string" && !isNumeric(other))) continue;
       if (other === toStored(key) || toStored(other) !== other) continue;
       const id = layout.idOf(other);
       const text = await scope.get(layout.recordPrefix + id, options);
@@ -69,7 +68,7 @@ export async function checkWatchedKey(
 ): Promise<void> {
   const { layout } = context;
   const [stored] = coerced(context, [layout.keyPath], [key]) ?? [];
-  if (typeof stored !== "string" && typeof stored !== "number") return;
+  if (typeof stored !== "string" && !isNumeric(stored)) return;
   // With a codec, the schema's output need not be the stored form, and then proves nothing.
   const { toStored } = keyForms(context);
   if (toStored(stored) !== stored) return;
@@ -77,6 +76,10 @@ export async function checkWatchedKey(
     (await scope.get(layout.recordPrefix + layout.lookupId(toStored(key)), options)) === undefined
   )
     throw keyChanged(context, key, layout.idOf(stored), "watch");
+}
+
+function isNumeric(key: unknown): key is number | bigint {
+  return typeof key === "bigint" || Number.isFinite(key);
 }
 
 function keyChanged({ layout }: Context, key: unknown, id: string, verb: string): CollectionError {
