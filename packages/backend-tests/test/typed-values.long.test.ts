@@ -92,7 +92,7 @@ describe.each(Object.entries(BACKENDS))(`on the %s (TITAN_SEED=${SEED})`, (_, st
   test("a watch and a take keep types, and increment refuses a bigint", async () => {
     const db = text.view({ values: "json" }) as Db;
     await db.put("typed/count", 5n);
-    await assert.rejects(db.increment("typed/count", 1), /not a decimal integer/);
+    await assert.rejects(db.increment("typed/count", 1), /change a bigint with update/);
     await using watch = db.watch({ key: "typed/count", initial: true });
     assert.equal(Object((await watch.next()).value).value, 5n);
     const taken = await db.take({ prefix: "typed/" });

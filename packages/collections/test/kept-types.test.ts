@@ -215,7 +215,7 @@ test("keys have their declared types", async () => {
   expectTypeOf<Parameters<typeof byDay.get>[0]>().toEqualTypeOf<Date>();
 });
 
-test("a bound of Temporal has to be of the stored type, and other types are not indexed", async () => {
+test("an instant takes a date as its bound, and types that do not sort are not indexed", async () => {
   const events = await openCollection((await openStore()).db, "c", {
     schema: unchecked<{ id: number; at: Temporal.Instant }>(),
     key: "id",
@@ -225,12 +225,102 @@ test("a bound of Temporal has to be of the stored type, and other types are not 
   await events.put({ id: 1, at });
   expect(await events.by.at.count({ gte: at })).toBe(1);
   const refusal = { code: "COLLECTION_NOT_INDEXABLE" };
-  await expect(events.by.at.list({ lt: new Date(5) as never })).rejects.toMatchObject(refusal);
+  expect(await events.by.at.count({ lt: new Date(5) as never })).toBe(0);
   const zoned = at.toZonedDateTimeISO("UTC");
   const others = [zoned, zoned.toPlainDate().withCalendar("hebrew"), Uint8Array.of(1)];
   for (const other of others)
     await expect(events.put({ id: 2, at: other as never })).rejects.toMatchObject(refusal);
 });
+
+describe("within one millisecond", () => {
+  const whole = Temporal.Instant.fromEpochMilliseconds(5);
+  const finer = whole.add({ nanoseconds: 1000 });
+  const refusal = { code: "COLLECTION_NOT_INDEXABLE" };
+  const byTime = { indexes: { at: { fields: ["at"] } } };
+  const schema = z.object({ id: z.number(), at: z.instanceof(Temporal.Instant) });
+
+  test("dates and instants sort and match by time", async () => {
+    const { db } = await openStore();
+    const events = await open(db, byTime);
+    const times = [new Date(4), new Date(5), whole, whole.add({ nanoseconds: 1 }), finer];
+    await events.putMany([...times, new Date(6)].map((at, id) => ({ id, at })));
+    const ids = (query?: object) => Array.fromAsync(events.by.at.keys(query));
+    expect(await ids()).toEqual([0, 1, 2, 3, 4, 5]);
+    for (const at of [new Date(5), new Date(5).toJSON(), whole]) {
+      expect(await ids({ prefix: [at] })).toEqual([1, 2]);
+      expect(await ids({ gte: at })).toEqual([1, 2, 3, 4, 5]);
+      expect(await ids({ gt: at })).toEqual([3, 4, 5]);
+      expect(await ids({ lte: at })).toEqual([0, 1, 2]);
+      expect(await ids({ lt: at })).toEqual([0]);
+    }
+    expect(await ids({ gte: finer })).toEqual([4, 5]);
+    for (const name of ["gt", "gte", "lt", "lte"])
+      await expect(ids({ [name]: finer.toJSON() })).rejects.toMatchObject(refusal);
+    await expect(ids({ prefix: [finer.toJSON()] })).rejects.toMatchObject(refusal);
+    expect((await events.verify()).problems).toEqual([]);
+    // Release 0.9.0 would compute other entries.
+    expect(await db.view({ values: "json" }).get("c#definition")).toMatchObject({ format: 5 });
+  });
+
+  test("an instant is a primary key", async () => {
+    const { db } = await openStore();
+    const events = await open(db, { schema, key: "at" });
+    await events.putMany([finer, whole].map((at, id) => ({ id, at })));
+    const keys: Temporal.Instant[] = await Array.fromAsync(events.keys());
+    expect(keys.map((key) => key.epochNanoseconds)).toEqual([5_000_000n, 5_001_000n]);
+    const bare = await open(db, { key: "at" });
+    const found = await bare.getMany(await Array.fromAsync(bare.keys()));
+    expect(found).toMatchObject([{ id: 1 }, { id: 0 }]);
+  });
+
+  test("an index of strings needs a migration before it holds instants", async () => {
+    const { db } = await openStore();
+    const older = await open(db, byTime);
+    await older.put({ id: 1, at: finer.toJSON() });
+    await expect(open(db, { schema, ...byTime })).rejects.toThrow("add a migration");
+    const migrations = [allow("instants", (record) => record)];
+    const events = await open(db, { schema, ...byTime, migrations });
+    await older.put({ id: 2, at: finer.toJSON() });
+    expect(await Array.fromAsync(events.by.at.keys({ prefix: [finer] }))).toEqual([1, 2]);
+  });
+});
+
+test.each([
+  ["no schema", undefined, undefined, false],
+  ["a strict schema", z.number(), z.bigint(), false],
+  ["a schema that converts", z.coerce.number(), z.coerce.bigint(), true],
+])("a string finds a bigint key as it finds a number: %s", async (_, number, bigint, finds) => {
+  for (const [id, field] of [
+    [5, number],
+    [5n, bigint],
+    [2n ** 70n + 1n, bigint],
+  ] as const) {
+    const rows = await open((await openStore()).db, field && { schema: z.object({ id: field }) });
+    await rows.put({ id });
+    const found = finds ? { id } : undefined;
+    expect([await rows.get(`${id}`), ...(await rows.getMany([`${id}`]))]).toStrictEqual([
+      found,
+      found,
+    ]);
+    const deleted = await rows.delete(`${id}`).catch((error: { code: string }) => error.code);
+    expect(deleted).toBe(finds && "COLLECTION_KEY_CHANGED");
+  }
+});
+
+test("increment names the remedy for a bigint", async () => {
+  const db = (await openStore()).db.view({ values: "json" });
+  await db.put("count", 5n);
+  await expect(db.increment("count")).rejects.toThrow("change a bigint with update()");
+});
+
+test.each([undefined, z.object({ id: z.number(), at: z.date() })])(
+  "a date with a field of its own is refused: %#",
+  async (schema) => {
+    const events = await open((await openStore()).db, schema && { schema });
+    const at = Object.assign(new Date(5), { zone: "UTC" });
+    await expect(events.put({ id: 1, at })).rejects.toThrow('the field "zone" of this Date');
+  },
+);
 
 test("without Temporal, a record with its values fails to read, but can be indexed and deleted", async () => {
   const { db } = await openStore();

@@ -6,6 +6,7 @@
  * (error.proto), or the transport knows that no server began it (`neverSent`).
  */
 
+import { COUNTER_ADVICE } from "@titan/kv-common";
 import type { ErrorReason, QuorumReason } from "@titan/proto";
 import { Status } from "nice-grpc-common";
 import { ClientError, type ClientErrorCode, type Outcome } from "../model/errors.js";
@@ -170,6 +171,7 @@ function isRequestTooLarge(failure: RpcFailure): boolean {
 
 /** Adds advice where gRPC's message only says what is wrong. */
 function adviceOn(failure: RpcFailure): string {
+  if (failure.info?.reason === "NOT_A_COUNTER") return COUNTER_ADVICE;
   if (isRequestTooLarge(failure)) return "; send a smaller request, or raise maxMessageBytes";
   if (isBareExhaustion(failure) && ANSWER_TOO_LARGE.test(failure.message)) {
     return "; the response is too large: request less data, or raise maxMessageBytes";

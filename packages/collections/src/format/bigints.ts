@@ -4,8 +4,10 @@
  *
  * A bigint in another field does not, so those releases can still build an index of that field. The
  * definition therefore lists the indexes that are *safe*, and opening repairs any other.
+ *
+ * All of this also holds for a `Temporal.Instant`, whose key differs from its JSON too.
  */
-import { attempt, hasBigint } from "@titan/kv-common";
+import { attempt, hasBigintOrInstant, keptTypeOf } from "@titan/kv-common";
 import { type Definition, formatOf, type StoredDefinition } from "./definition.js";
 import { dataOf, type Layout } from "./layout.js";
 
@@ -17,14 +19,15 @@ export function withBigints(
 ): StoredDefinition {
   let next = stored;
   for (const { text, data } of records) {
-    if (next.sortsBigints || text === undefined || !hasBigint(text)) continue;
+    if (next.sortsBigints || text === undefined || !hasBigintOrInstant(text)) continue;
     if (next.bigintSafe === undefined)
       next = { ...next, bigintSafe: next.indexes.map(({ id }) => id) };
     const record = data ?? dataOf(text);
     const values = [layout.keyField, ...indexes.flatMap(({ fields }) => fields)].flatMap(
       (field) => attempt(() => field.valuesIn(record)) ?? [],
     );
-    if (!values.some((value) => typeof value === "bigint")) continue;
+    if (!values.some((value) => ["bigint", "Instant"].includes(keptTypeOf(value)?.name ?? "")))
+      continue;
     const sorting = { ...next, sortsBigints: true } as const;
     next = { ...sorting, format: formatOf(sorting) };
   }

@@ -40,7 +40,7 @@ export interface StoredDefinition extends StoredMigrations, StoredDeclarations {
   readonly hasMarkers?: true | undefined;
   /** The highest version of the records that were copied from a collection with more migrations. */
   readonly copiedVersion?: number;
-  /** Whether a primary key or an indexed field has held a bigint; see `bigints.ts`. */
+  /** Whether a primary key or an indexed field has held a bigint or an instant; see `bigints.ts`. */
   readonly sortsBigints?: true;
   /** Once any field has held a bigint, the IDs of the indexes that have not taken one for a string. */
   readonly bigintSafe?: readonly string[];

@@ -10,6 +10,7 @@ import {
   fromTagged,
   fromText,
   keptTypeOf,
+  keyText,
   sortableText,
 } from "@titan/kv-common";
 import type { Field } from "../format/field-paths.js";
@@ -59,7 +60,7 @@ export async function parseQuery(
         { field, head, isIndex: query.index !== undefined },
         options,
       );
-      const time = type && sortableText(fromText(type, text));
+      const time = type && keyText(fromText(type, text));
       if (time && !(isExact && (await isStored(text)))) return time;
     }
     if (typeof value === "string") return value;
@@ -131,7 +132,7 @@ function taggedValueOf(text: string): Value | undefined {
   const value = fromTagged(json);
   const type = keptTypeOf(value);
   if (type === undefined) return undefined;
-  const stored = typeof value === "bigint" ? value : sortableText(value);
+  const stored = typeof value === "bigint" ? value : keyText(value);
   if (stored === undefined) throw new TypeError(`${text} cannot be a key or an indexed value`);
   return stored;
 }

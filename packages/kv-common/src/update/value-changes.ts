@@ -86,6 +86,9 @@ export function completeUpdate(
   return encodeJson(mergeUpdate({ ...versions, read, trace, schema }));
 }
 
+/** Follows a refusal by {@link counterSum}, whose own text is part of a cluster's replicated state. */
+export const COUNTER_ADVICE = "; a counter is a plain number, so change a bigint with update()";
+
 /**
  * Adds to a counter, which is a decimal integer as text. A missing one counts as 0.
  * @param refusal makes the error for a value that is no counter, or a sum that is out of range

@@ -110,8 +110,17 @@ class Copier {
       return this.#refuse(`JSON cannot represent ${typeof value}`);
     if (isPlainObject(value) && typeof value["toJSON"] !== "function") return this.#parts(value);
     this.isPlain = false;
-    const type = keeps ? keptTypeOf(value) : undefined;
-    return type === undefined ? this.#convert(value as object) : this.#keep(value, type);
+    const type = keptTypeOf(value);
+    if (type !== undefined) this.#checkNoFields(value as object, type);
+    return keeps && type !== undefined ? this.#keep(value, type) : this.#convert(value as object);
+  }
+
+  /** Bytes are not checked, since listing their fields would list each byte. */
+  #checkNoFields(value: object, { name }: KeptType): void {
+    if (ArrayBuffer.isView(value)) return;
+    const [lost] = Object.entries(value).find(([, field]) => field !== undefined) ?? [];
+    if (lost !== undefined)
+      this.#refuse(`JSON cannot represent the field ${JSON.stringify(lost)} of this ${name}`);
   }
 
   #keep(value: unknown, type: KeptType): unknown {

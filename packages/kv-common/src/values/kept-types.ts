@@ -26,6 +26,8 @@ const CHUNK_BYTES = 8192;
 /** Each package has its own copy of this file, so `instanceof` would not find the placeholders of another. */
 const PLACEHOLDER: unique symbol = /* @__PURE__ */ Symbol.for("titan.placeholder");
 const ISO_DATE = /^(\d{4}|[+-]\d{6})-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
+const FINE_TIME = /^([\d-]{10}T[\d:]{8}\.\d{3})(\d{1,6})Z$/;
+const KEY_TIME = /^([\d-]{10}T[\d:]{8}\.\d{3})Z(\d{6})?$/;
 const INTEGER = /^(0|-?[1-9]\d*)$/;
 const TEMPORAL = "Temporal.";
 const SORTED_TEMPORAL = ["Instant", "PlainDate", "PlainDateTime", "PlainTime"];
@@ -200,4 +202,26 @@ export function sortableText(value: unknown): string | undefined {
   if (type?.name !== "Date" && !SORTED_TEMPORAL.includes(type?.name ?? "")) return undefined;
   const text = type?.write(value as never);
   return typeof text === "string" && /^\d[^[]*$/.test(text) ? text : undefined;
+}
+
+/** The text of a date or Temporal value in a key, if it has one. */
+export function keyText(value: unknown): string | undefined {
+  const text = sortableText(value);
+  return text && toKeyTime(text);
+}
+
+/**
+ * Moves the digits of a UTC timestamp that are finer than a millisecond behind its `Z`, and omits
+ * them if they are zero. It then sorts by time among the strings of dates. Other text stays as it is.
+ */
+export function toKeyTime(text: string): string {
+  const [, milliseconds, finer = ""] = FINE_TIME.exec(text) ?? [];
+  if (milliseconds === undefined) return text;
+  return `${milliseconds}Z${Number(finer) === 0 ? "" : finer.padEnd(6, "0")}`;
+}
+
+/** The ISO string for which a result of {@link toKeyTime} stands, with nine fractional digits. */
+export function fromKeyTime(text: string): string {
+  const [, milliseconds, finer = "000000"] = KEY_TIME.exec(text) ?? [];
+  return milliseconds === undefined ? text : `${milliseconds}${finer}Z`;
 }

@@ -3,7 +3,7 @@
  * a program with a codec has stored, and that program's `z.iso.datetime()` reads stored dates.
  */
 import { toJsonData } from "./json-data.js";
-import { keptTypeNamed, keptTypeOf, toKeptType, untyped } from "./kept-types.js";
+import { fromKeyTime, keptTypeNamed, keptTypeOf, toKeptType, untyped } from "./kept-types.js";
 import { InputTypes } from "./libraries/input-types.js";
 import { conform, type StandardSchema } from "./standard-schema.js";
 import { attempt, hasParts, isSameJson, mapParts } from "./value-parts.js";
@@ -51,12 +51,21 @@ export function keyAsDeclared(
   const declared = declaredAt(schema, steps);
   // A key holds a number exactly, however large it is.
   const isBigint = declared?.types.has("bigint") === true && !declared.types.has("number");
-  return isBigint && Number.isInteger(key) ? BigInt(key as number) : retype(declared, key);
+  if (isBigint && Number.isInteger(key)) return BigInt(key as number);
+  const typed = retype(declared, key);
+  if (typeof typed !== "string") return typed;
+  const instant = retype(declared, fromKeyTime(typed));
+  return typeof instant === "string" ? typed : instant;
 }
 
-/** Whether the field at `steps` reads a stored string as a bigint. `[]` stands for an array's items. */
-export function readsDigits(schema: StandardSchema, steps: readonly string[]): boolean {
-  return typeof retype(declaredAt(schema, steps), "0") === "bigint";
+/** Whether the field at `steps` reads a stored string as the named type. `[]` stands for an array's items. */
+export function readsStringAs(
+  schema: StandardSchema,
+  steps: readonly string[],
+  name: string,
+): boolean {
+  const types = declaredAt(schema, steps)?.types;
+  return types?.has(name) === true && !types.has("string") && !types.has("unknown");
 }
 
 function declaredAt(schema: StandardSchema, steps: readonly string[]): InputTypes | undefined {

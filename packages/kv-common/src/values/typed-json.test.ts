@@ -68,6 +68,7 @@ test.each([
   [new (class Day extends Date {})(0), "a[0]: this Day would not read back"],
   [new (class List extends Array {})(), "a[0]: this List would not read back"],
   [new Date(Number.NaN), "a[0]: JSON cannot represent an invalid Date"],
+  [Object.assign(new Date(0), { zone: "UTC" }), 'a[0]: JSON cannot represent the field "zone"'],
   [new Uint16Array(1), "a[0]: JSON cannot represent Uint16Array"],
 ])("part %# is refused", (part, message) => {
   expect(() => stringifyJson({ a: [part] })).toThrow(message);
@@ -124,3 +125,11 @@ test("bigints sort among the numbers by their exact values", () => {
 test("the white space before a field's name is no note", () => {
   expect(readJson(`\t \t \t{\n\t  "5": 1,\n\t${" ".repeat(14)}"a" : 2}`)).toEqual({ 5: 1, a: 2 });
 });
+
+test.each(["1e999", "2E+308", `1${"0".repeat(250)}e99`])(
+  "a number that overflows is not taken for a noted part: %#",
+  (huge) => {
+    const text = `\t \t \t{"a":[${huge},0],"b":[\t  "5",[${huge},1]],"c":\t  "6"}`;
+    expect(parseJson(text)).toStrictEqual({ a: [Infinity, 0], b: [5n, [Infinity, 1]], c: 6n });
+  },
+);

@@ -25,14 +25,16 @@ const NOTED = /\t( +)("[^"\\\t]*"(?!\s*:)|\{"type":"Buffer","data":\[[\d,]*\]\}|
 const LATER_NOTE = "\t     ";
 /** A number holds every integer with fewer digits. */
 const LONG_DIGITS = 16;
+/** Matches each text with a number that parses as `Infinity`, and some others. */
+const MAY_OVERFLOW = /\d[eE]\+?\d{3}|\d{200}/;
 const NUMBER = /-?\d[\d.eE+-]*/y;
 
 export function hasNotes(text: string): boolean {
   return text.charCodeAt(0) === TAB && text.startsWith(MARK);
 }
 
-export function hasBigint(text: string): boolean {
-  return hasNotes(text) && text.includes('\t  "');
+export function hasBigintOrInstant(text: string): boolean {
+  return hasNotes(text) && (text.includes('\t  "') || text.includes('\t     "'));
 }
 
 /** Writes data that has kept types or `-0`, which `JSON.stringify` would change. */
@@ -72,7 +74,7 @@ export function readJson(text: string): unknown {
 /** Parses a stored text. Call {@link checkReadable} before the data is returned or stored again. */
 export function parseJson(text: string): unknown {
   if (!hasNotes(text)) return JSON.parse(text);
-  // Each noted part is parsed as `[Infinity, its number]`, which no data contains.
+  // Each noted part is parsed as `[Infinity, its number]`, which no written data contains.
   const values: unknown[] = [];
   const numbered = text.slice(MARK.length).replace(NOTED, (noted, spaces: string, json: string) => {
     const type = KEPT_TYPES[spaces.length - 1];
@@ -81,18 +83,20 @@ export function parseJson(text: string): unknown {
     return value === undefined ? noted : `[1e999,${values.push(value) - 1}]`;
   });
   let missing = values.length;
-  const restore = (part: unknown): unknown => {
+  // Another program's text may contain it. Unlike a noted part, that is an array in plain JSON too.
+  const restore = (part: unknown, plain: unknown): unknown => {
     if (typeof part !== "object" || part === null || missing === 0) return part;
-    if (Array.isArray(part) && part[0] === Number.POSITIVE_INFINITY) {
+    if (Array.isArray(part) && part[0] === Number.POSITIVE_INFINITY && !Array.isArray(plain)) {
       missing -= 1;
       return values[part[1] as number];
     }
     const parts = part as Record<string, unknown>;
     for (const name of Object.keys(parts))
-      if (typeof parts[name] === "object") parts[name] = restore(parts[name]);
+      if (typeof parts[name] === "object")
+        parts[name] = restore(parts[name], (plain as typeof parts | undefined)?.[name]);
     return part;
   };
-  return restore(JSON.parse(numbered));
+  return restore(JSON.parse(numbered), MAY_OVERFLOW.test(text) ? JSON.parse(text) : undefined);
 }
 
 function parsePart(json: string): unknown {

@@ -3,7 +3,13 @@
  * latest state and queues its records synchronously, which makes it atomic. Counters are stored as
  * decimal text, as in a cluster.
  */
-import { checkCounter, checkPositive, counterSum, type ResolvedCodec } from "@titan/kv-common";
+import {
+  COUNTER_ADVICE,
+  checkCounter,
+  checkPositive,
+  counterSum,
+  type ResolvedCodec,
+} from "@titan/kv-common";
 import type { OptionNames } from "@titan/platform";
 import { checkCall, toExpiry, toSyncMode, WRITE_OPTIONS } from "../../engine/call-arguments.js";
 import { hasLimits, limitWrites } from "../../engine/call-deadline.js";
@@ -42,7 +48,9 @@ export function addToCounter(
   delta: number,
   maxValueBytes: number,
 ): { sum: number; value: Uint8Array } {
-  const sum = counterSum(stored, delta, (message) => notApplied("BITCASK_NOT_A_COUNTER", message));
+  const sum = counterSum(stored, delta, (message) =>
+    notApplied("BITCASK_NOT_A_COUNTER", message + COUNTER_ADVICE),
+  );
   checkCounter(codec, sum);
   return { sum, value: valueBytes(String(sum), maxValueBytes) };
 }

@@ -2,6 +2,7 @@
 import {
   applyChange,
   type Change,
+  COUNTER_ADVICE,
   checkCounter,
   constrainsCounters,
   counterSum,
@@ -58,7 +59,9 @@ export async function increment(
   const result = { value: 0, revision: 0 };
   const change = async (old: Uint8Array | undefined) => {
     result.value = counterSum(old, delta, (message) =>
-      notApplied("CLIENT_FAILED_PRECONDITION", message, { reason: "NOT_A_COUNTER" }),
+      notApplied("CLIENT_FAILED_PRECONDITION", message + COUNTER_ADVICE, {
+        reason: "NOT_A_COUNTER",
+      }),
     );
     checkCounter(codec.values, result.value);
     return Buffer.from(String(result.value));

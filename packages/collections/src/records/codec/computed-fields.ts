@@ -2,7 +2,7 @@
  * What this program's schema computes in its indexed fields, and how that compares with the list
  * of a stored index (see `format/computations.ts`). It is read from the schema's structure alone.
  */
-import { computationsAt, readsDigits, type StandardSchema } from "@titan/kv-common";
+import { computationsAt, readsStringAs, type StandardSchema } from "@titan/kv-common";
 import {
   computationsOf,
   DEFAULT,
@@ -50,10 +50,11 @@ export class ComputedFields {
         hidesDefaults ||= fills === undefined;
         kinds = fills === true ? [DEFAULT, OUTER] : [OUTER];
       }
-      // Another program may store the digits of a bigint as a string, which has another entry.
-      const isBigint = (field: string): boolean =>
-        field.replace(/(\[\])+$/, "") === path && readsDigits(schema, stepsOf(field));
-      if (fields.some(isBigint)) kinds = [...kinds, "bigint"];
+      // Another program may store a bigint or an instant as a string, which has another entry.
+      const own = fields.filter((field) => field.replace(/(\[\])+$/, "") === path);
+      for (const type of ["bigint", "Instant"])
+        if (own.some((field) => readsStringAs(schema, stepsOf(field), type)))
+          kinds = [...kinds, type];
       all.push(...numbered(kinds).map((kind) => ({ path, kind })));
     }
     this.all = all;

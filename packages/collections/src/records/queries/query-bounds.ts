@@ -10,11 +10,13 @@
 import {
   classifyError,
   codecsAt,
+  fromKeyTime,
   IF_GRANTED,
   keptTypeOf,
   schemasAt,
   storedKindsAt,
   type TransactionRange,
+  toKeyTime,
 } from "@titan/kv-common";
 import type { Field } from "../../format/field-paths.js";
 import {
@@ -38,16 +40,15 @@ const TYPES = new Map([
   ["#n:", { kind: "number", plural: "numbers" }],
   ["#s:", { kind: "string", plural: "strings or dates" }],
 ]);
-const STORED_DATE = /^#s:\d{4}-\d\d-\d\d(t[\d:.]+(z|[+-][\d:]+)?)?(#|$)/i;
-const STORED_INSTANT = /^#s:[\d-]{10}T[\d:]{8}\.\d{9}Z/i;
-const STORED_MILLISECONDS = /^#s:[\d-]{10}T[\d:]{8}\.\d{3}Z/i;
+const STORED_DATE = /^#s:\d{4}-\d\d-\d\d(t[\d:.]+(z(\d{6})?|[+-][\d:]+)?)?(#|$)/i;
+const STORED_NANOSECONDS = /^#s:[\d-]{10}T[\d:]{8}\.\d{9}Z/i;
 const DATE_TEXT = /\d{4}-\d\d|\d\d:\d\d|\d[./]\d{4}|\d \d{4}/;
 /**
  * Matches an ISO timestamp or a prefix of one, optionally followed by high characters such as `~`
  * that make it an upper bound.
  */
 const ISO_BOUND =
-  /^(\d{0,4}|\d{4}-([01]?|\d\d|\d\d-[0-3]?)|\d{4}-\d\d-\d\d(T[\d:.]*|T[\d:.]{12}Z)?)[z~-\uffff]*$/;
+  /^(\d{0,4}|\d{4}-([01]?|\d\d|\d\d-[0-3]?)|\d{4}-\d\d-\d\d(T[\d:.]*|T[\d:.]{12}Z(\d{6})?)?)[z~-\uffff]*$/;
 
 /** The types that each field was seen to hold. An empty result then needs no further read. */
 const known = new WeakMap<object, Set<string>>();
@@ -245,10 +246,10 @@ async function misreadsDates(
   isDeletion: boolean,
 ): Promise<boolean> {
   const text = String(jsonOf(value));
-  // Within one millisecond, the text of a date sorts after those of all instants.
+  // Within one millisecond, a date or an instant sorts after all strings with nine fractional digits.
   const type = keptTypeOf(value)?.name;
-  const other = type === "Date" ? STORED_INSTANT : type === "Instant" && STORED_MILLISECONDS;
-  if (other && parts.some((part) => other.test(part))) return true;
+  const isMoment = type === "Date" || type === "Instant";
+  if (isMoment && parts.some((part) => STORED_NANOSECONDS.test(part))) return true;
   if (type !== undefined && type !== "Date") return false;
   if (ISO_BOUND.test(text) && !(isDeletion && /Z$|-\d$/.test(text))) return false;
   if (/\d{4}/.test(text) && !Number.isNaN(Date.parse(text)))
@@ -287,10 +288,17 @@ async function misplacesDate(
     const part = found?.key.slice(start.length + base.length) ?? "";
     if (!STORED_DATE.test(part)) continue;
     const stored = String(decodeParts(part)[0]).toUpperCase();
-    if (Date.parse(stored) < Date.parse(text) + end.length !== reverse) return true;
+    const time = fromKeyTime(stored);
+    const order = Date.parse(time) - Date.parse(text) || finerPart(time) - finerPart(text);
+    if ((end === "" ? order < 0 : order <= 0) !== reverse) return true;
     if (isDeletion && !ISO_BOUND.test(text) && stored.length !== text.length) return true;
   }
   return false;
+}
+
+/** The fraction of a millisecond in a timestamp, which `Date.parse` drops. */
+function finerPart(time: string): number {
+  return Number(`0.${/:\d\d\.\d{3}(\d+)/.exec(time)?.[1] ?? ""}`);
 }
 
 /**
@@ -319,6 +327,7 @@ async function checkPrefix(
       const forms = held.map(({ type }) => converted(given, type, true));
       meant[at] = forms.find((form) => form !== undefined) ?? given;
     }
+    if (typeof given === "string" && meant[at] === given) meant[at] = toKeyTime(given);
     other += field.lookupOf(meant[at]);
   }
   if (other === base) return;
