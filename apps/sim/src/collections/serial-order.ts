@@ -66,21 +66,25 @@ export function findContradiction<State>(
       const next = one.apply(state);
       return next === state || (one.isReadOnly && next !== undefined);
     });
+    const isNeeded = (version: string, besides: Operation<State>): boolean =>
+      rest.some((other) => other !== besides && other.seen?.includes(version));
     const stateAfter = (one: Operation<State>): State | undefined => {
       const next = one.apply(state);
-      const isNeeded = (version: string): boolean =>
-        rest.some((other) => other !== one && other.seen?.includes(version));
-      return next === undefined || replacedBetween(state, next).some(isNeeded) ? undefined : next;
+      if (next === undefined) return undefined;
+      return replacedBetween(state, next).some((old) => isNeeded(old, one)) ? undefined : next;
     };
+    for (const [at, one] of read ? [] : unknown.entries()) {
+      const bit = 1n << BigInt(at);
+      const next = one.invokedAt > untilMs || assumed & bit ? undefined : stateAfter(one);
+      if (next === undefined) continue;
+      // If an answer shows what it wrote, it has taken effect, so no round without it can succeed.
+      const isShown = replacedBetween(next, state).some((written) => isNeeded(written, one));
+      (isShown ? stack : nextRound).push({ state: next, rest, assumed: assumed | bit });
+    }
     for (const one of read ? [read] : candidates) {
       const next = stateAfter(one);
       if (next === undefined) continue;
       stack.push({ state: next, rest: rest.filter((other) => other !== one), assumed });
-    }
-    for (const [at, one] of read ? [] : unknown.entries()) {
-      const bit = 1n << BigInt(at);
-      const next = one.invokedAt > untilMs || assumed & bit ? undefined : stateAfter(one);
-      if (next !== undefined) nextRound.push({ state: next, rest, assumed: assumed | bit });
     }
   }
   return describe("the search for an order reached its limit", furthest, render);
