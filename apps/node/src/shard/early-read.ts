@@ -6,6 +6,8 @@
 
 import { ALL_SHARDS } from "../model/call-trace.js";
 import type { RequestScope } from "../model/request-scope.js";
+import { isDamage } from "./replica-errors.js";
+import { isStoreError } from "./store/store-errors.js";
 
 /** Work for the time in which a read barrier waits. */
 export interface Meanwhile {
@@ -18,6 +20,8 @@ export class EarlyRead<Result> implements Meanwhile {
   readonly #scope: RequestScope;
   readonly #read: () => Result;
   #early: Result | undefined;
+  /** A failed read of the disk, which must be reported even if another would succeed. */
+  #failure: unknown;
   #revision = 0;
 
   /** @param read reads `state` at once, and may be called any number of times */
@@ -32,14 +36,16 @@ export class EarlyRead<Result> implements Meanwhile {
     this.#revision = this.#state.revision;
     try {
       this.#early = this.#read();
-    } catch {
-      // `current` reads again, and meets the error if it has lasted.
+    } catch (error) {
+      // After any other error, `current` reads again, and meets it if it has lasted.
+      if (isStoreError(error) || isDamage(error)) this.#failure = error;
     }
     step?.end();
   }
 
   /** Returns what the state holds now. Only the first call can use the early result. */
   current(): Result {
+    if (this.#failure !== undefined && this.#revision === this.#state.revision) throw this.#failure;
     const early = this.#early;
     if (early === undefined) return this.#read();
     this.#early = undefined;

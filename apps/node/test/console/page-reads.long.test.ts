@@ -24,6 +24,11 @@ afterAll(() => rig.close());
 function keysIn(answer: unknown): number {
   if (typeof answer !== "object" || answer === null || answer instanceof Uint8Array) return 0;
   if ("key" in answer || "found" in answer) return 1;
+  if ("packed" in answer && answer.packed instanceof Uint8Array) {
+    // A packed page begins with its numbers of keys and of rows.
+    const page = Buffer.from(answer.packed);
+    return page.readUInt32LE(0) + page.readUInt32LE(4);
+  }
   const counted = "count" in answer ? Number(answer.count) : 0;
   return Object.values(answer).reduce((sum: number, part) => sum + keysIn(part), counted);
 }
