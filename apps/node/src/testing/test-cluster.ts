@@ -98,6 +98,10 @@ export class TestCluster implements AsyncDisposable {
       for (let at = 0; at < nodes; at += 1) await cluster.#addMember(undefined);
       await Promise.all(cluster.#members.map((member) => cluster.#run(member)));
       await cluster.led();
+      // Writes wait for this. If a node were stopped first, they could wait for seconds.
+      await cluster.until("the nodes agree on the time", () =>
+        cluster.#parts().every((node) => node.cluster.clusterClock.isAgreed),
+      );
       return cluster;
     } catch (error) {
       await cluster.shutdown();
