@@ -21,7 +21,7 @@ export class EarlyRead<Result> implements Meanwhile {
   readonly #read: () => Result;
   #early: Result | undefined;
   /** A failed read of the disk, which must be reported even if another would succeed. */
-  #failure: unknown;
+  #failure: Error | undefined;
   #revision = 0;
 
   /** @param read reads `state` at once, and may be called any number of times */
@@ -38,7 +38,7 @@ export class EarlyRead<Result> implements Meanwhile {
       this.#early = this.#read();
     } catch (error) {
       // After any other error, `current` reads again, and meets it if it has lasted.
-      if (isStoreError(error) || isDamage(error)) this.#failure = error;
+      if (isStoreError(error) || isDamage(error)) this.#failure = error as Error;
     }
     step?.end();
   }
